@@ -26,7 +26,8 @@ export function setNodes(directory: string, chosen: (farm: Farm) => readonly Nod
       text,
       new Map(
         chosen(farm).map((node): [string, NodeChange] => {
-          const own = node.tags.filter((tag) => !node.profile.tags.includes(tag));
+          const set = change.values['tags'];
+          const own = Array.isArray(set) ? set.map(String) : 'tags' in change.values ? [] : node.tags.filter((tag) => !node.profile.tags.includes(tag));
           const tags = [...new Set([...own, ...change.tag])].filter((tag) => !change.untag.includes(tag));
           const tagged = change.tag.length + change.untag.length === 0 ? {} : { tags: tags.length === 0 ? undefined : tags };
           return [node.name, { ...change.values, ...tagged }];

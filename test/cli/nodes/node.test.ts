@@ -144,6 +144,13 @@ describe('farm node set', () => {
     expect(loadFarm(directory).nodes[0]).toMatchObject({ tags: ['new', 'lab'], profile: { name: 'gpu', image: 'debian-12', kernelArgs: ['quiet'] } });
   });
 
+  it('gives tags that are set and tags that are added', async () => {
+    await farm('node', 'set', 'n1', 'tags=[front, old]', '--tag', 'new', '--untag', 'old');
+    expect(loadFarm(directory).nodes[0]?.tags).toEqual(['front', 'new']);
+    await farm('node', 'set', 'n1', 'tags=', '--tag', 'last');
+    expect(loadFarm(directory).nodes[0]?.tags).toEqual(['last']);
+  });
+
   it('shows the changes without making them, with --dry-run', async () => {
     expect(await farm('node', 'set', 'n3', 'boot=', 'mac=52-54-00-00-00-99', '--dry-run')).toBe(`--- farm.yaml\tnow
 +++ farm.yaml\tthen
