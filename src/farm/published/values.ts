@@ -1,6 +1,6 @@
 // Makes the values that overlay templates can use: docs/reference/templates.md.
 import { createHmac } from 'node:crypto';
-import { type Ipv4, ipv4FromNumber } from '../../base/addresses.ts';
+import { type Ipv4, ipv4FromNumber, type Mac } from '../../base/addresses.ts';
 import type { RenderContext } from '../../overlay/render.ts';
 import { type Farm, type FarmOption, fqdn, type Network, type Node, type Profile, serverName } from '../config/farm.ts';
 import { openmosixLines } from '../config/openmosix-setting.ts';
@@ -61,6 +61,7 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
       fqdn: fqdn(farm, node),
       id: node.id,
       address: node.address,
+      otherMacs: node.otherMacs ?? noCards,
       network: network(node.network),
       profile: node.profile.name,
       image: node.profile.image,
@@ -77,6 +78,8 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
     return node.mac === undefined ? values : Object.assign(values, { mac: node.mac });
   });
 }
+
+const noCards: readonly Mac[] = [];
 
 function memoized<Key extends object, Value>(make: (key: Key) => Value): (key: Key) => Value {
   const known = new Map<Key, Value>();

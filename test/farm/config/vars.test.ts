@@ -55,6 +55,13 @@ it('a template for a node has the values of that node, and others have those of 
   expect(rendered(layered, 'etc/b.hbs', '{{vars.site}}:{{#each nodes}} {{vars.site}}{{/each}}')).toEqual({ 'etc/b': 'north: default tag tag' });
 });
 
+it('a template sees all cards of a machine', () => {
+  const farmYaml = farmText('', '  n2: { id: 2, mac: ["52:54:00:12:34:57", "52:54:00:12:34:58"], ip: 10.11.0.11 }');
+  expect(rendered(farmYaml, 'etc/cards.hbs', '{{#each nodes}}{{name}}:{{#each otherMacs}} {{this}}{{/each}}\n{{/each}}')).toEqual({
+    'etc/cards': 'n1:\nn2: 52:54:00:12:34:58\n',
+  });
+});
+
 it('a second card of a node is a value like others', () => {
   const cards = `    vars: { cards: { ib0: { ip: 10.20.0.1, prefix: 16 }, eth1: { ip: 10.30.0.1, prefix: 24 } } }\n`;
   const farm = farmText('', `  n2:\n    id: 2\n    mac: "52:54:00:12:34:57"\n    ip: 10.11.0.11\n${cards}`);
