@@ -39,7 +39,7 @@ copyFileSync(join(top, 'src/agent/tools/mosrun'), join(top, 'dist/agent/mosrun')
 const cli = await build({
   ...common,
   target: 'node20',
-  entryPoints: ['cli/main', 'farm/nfs-process', 'lab/supervisor'].map((name) => join(top, `src/${name}.ts`)),
+  entryPoints: ['cli/main', 'farm/nfs-process', 'farm/aside-thread', 'lab/supervisor'].map((name) => join(top, `src/${name}.ts`)),
   outbase: join(top, 'src'),
   outdir: join(top, 'dist'),
   chunkNames: 'parts/[name]-[hash]',

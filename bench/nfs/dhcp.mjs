@@ -1,12 +1,13 @@
-// Measures how long a DHCP client waits for its ACK while nodes read from farm's NFS service, and while nobody reads. Needs root.
+// Measures how long a DHCP client waits for its ACK while nobody reads, while nodes read by NFS, and while farm.yaml changes. Needs root.
 //   node bench/nfs/dhcp.mjs --images .farm/images
 //   --farm PROGRAM    the bin/farm of another version, to compare with
 //   --smoke           a run of some seconds, which fails if no answers come; without --images, of a small image
-// A node renews its address 50 times a second (RFC 2131 4.3.2, RENEWING). The others read over 8 connections, with 4 reads of 128 KiB at once on each.
+// A node renews its address 200 times a second (RFC 2131 4.3.2, RENEWING). The others read over 8 connections, with 4 reads of 128 KiB at once on each.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -25,8 +26,9 @@ const { values: options } = parseArgs({
 });
 if (options.smoke) options.seconds = '3';
 const nodes = 16;
+const largeFarm = 1000;
 const renewing = nodes;
-const betweenMilliseconds = 20;
+const betweenMilliseconds = 5;
 const lostAfterMilliseconds = 1000;
 
 if (process.env['FARM_BENCH_INSIDE'] === undefined) {
@@ -59,10 +61,50 @@ async function measure() {
     if (result.latencies.length === 0) throw new Error("farm's DHCP service has not answered");
     if (megabytes === 0) throw new Error("farm's NFS service has not answered");
     print('8 x 4', { ...result, megabytes });
+    await whileReloading(server, join(directory, 'farm.log'));
   } finally {
     await server.close();
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+/** Prints the waits for DHCP and NFS in a large farm that gets another node every second. */
+async function whileReloading(server, log) {
+  let last = nodes;
+  const addNodes = (count) => {
+    const lines = Array.from({ length: count }, () => {
+      const [high, low] = [2 + Math.floor(++last / 200), 1 + (last % 200)];
+      return `  n${last}: { id: ${last}, mac: "52:54:00:00:${Buffer.of(high).toString('hex')}:${Buffer.of(low).toString('hex')}", ip: 10.99.${high}.${low} }\n`;
+    });
+    appendFileSync(join(server.directory, 'farm.yaml'), lines.join(''));
+  };
+  const loaded = async () => {
+    while (!readFileSync(log, 'utf8').includes(`"nodes":${last},`)) await delay(100, undefined, { ref: false });
+  };
+  addNodes(largeFarm - nodes);
+  await within(60, "farm's reload", loaded());
+  const adding = setInterval(() => addNodes(1), 1000);
+  const [dhcp, nfs] = await Promise.all([renew(Number(options.seconds)), pingNfs(Number(options.seconds))]).finally(() => clearInterval(adding));
+  await within(60, "farm's reload", loaded());
+  print(`nobody; ${largeFarm} nodes reload`, dhcp);
+  print('the same, NFS NULL calls', nfs);
+}
+
+/** Calls procedure 0 of NFS 3 (RFC 1813 3.3.0), one call after the other, as a node that has its root mounted. */
+async function pingNfs(seconds) {
+  const socket = connect({ host: address, port: 2049, localAddress: clientAddress(1), noDelay: true });
+  await once(socket, 'connect');
+  const call = Buffer.alloc(44);
+  for (const [index, word] of [0x8000_0028, 1, 0, 2, 100_003, 3].entries()) call.writeUInt32BE(word, 4 * index);
+  const latencies = [];
+  for (const end = performance.now() + seconds * 1000; performance.now() < end; await delay(2)) {
+    const sent = performance.now();
+    socket.write(call);
+    await within(60, "farm's NFS service", once(socket, 'data'));
+    latencies.push(performance.now() - sent);
+  }
+  socket.destroy();
+  return { latencies, asked: latencies.length };
 }
 
 function print(reading, { latencies, asked, megabytes = 0 }) {

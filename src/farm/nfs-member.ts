@@ -131,8 +131,8 @@ export class NfsMember {
     this.tell({ kind: 'release', address, why });
   }
 
-  publish(published: Published): void {
-    this.tell({ kind: 'published', served: servedOf(published) });
+  publish(served: Uint8Array): void {
+    this.tell({ kind: 'published', served });
   }
 
   take(socket: Socket): void {
@@ -162,6 +162,6 @@ export class NfsMember {
   }
 }
 
-function servedOf({ farm, overlay, openmosixMap }: Published): Served {
+export function servedOf({ farm, overlay, openmosixMap }: Published): Served {
   return { farm, overlay, openmosixMap };
 }

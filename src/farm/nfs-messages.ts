@@ -32,7 +32,8 @@ export type ToProcess =
       readonly key: Uint8Array;
       readonly served: Served;
     }
-  | { readonly kind: 'published'; readonly served: Served }
+  /** A changed farm: its `Served`, serialized once for all processes. */
+  | { readonly kind: 'published'; readonly served: Uint8Array }
   /** A client's connection. The socket is sent with the message. */
   | { readonly kind: 'connection' }
   /** A question. The answer has the same number. */

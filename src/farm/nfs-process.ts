@@ -1,5 +1,6 @@
 // Entry point of an NFS process, which alone has the private trees of some nodes, and answers their NFS calls.
 import { Socket } from 'node:net';
+import { deserialize } from 'node:v8';
 import { systemClock } from '../base/clock.ts';
 import { sentence } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
@@ -52,6 +53,7 @@ const sharedProcess = 0;
 
 interface Running {
   readonly farm: ReceivedFarm;
+  readonly images: Images;
   readonly views: NodeViews;
   /** The lock service; undefined in all processes but one. */
   readonly locks: Locks | undefined;
@@ -62,7 +64,8 @@ interface Running {
 
 async function start({ index, relays, directory, key, served }: Extract<ToProcess, { readonly kind: 'start' }>): Promise<Running> {
   const farm = new ReceivedFarm(directory, served);
-  const views = new NodeViews(farm, new Images(directory, served.overlay), systemClock, log);
+  const images = new Images(directory, served.overlay);
+  const views = new NodeViews(farm, images, systemClock, log);
   const observe = (event: NfsEvent) => tell({ kind: 'observed', event, begins: event.kind === 'mounted' && views.begins(event.path) });
   const programs = nfsPrograms({ exports: views, key: handleKey(Buffer.from(key)), log, observe });
   const others = relays.map((path) => new Relay(path));
@@ -83,7 +86,7 @@ async function start({ index, relays, directory, key, served }: Extract<ToProces
     for (const other of others) other.close();
     await views.close();
   };
-  return { farm, views, locks, lockServers, acceptor, close };
+  return { farm, images, views, locks, lockServers, acceptor, close };
 }
 
 async function answerTo(question: Question, { views, locks, lockServers }: Running): Promise<Answer | undefined> {
@@ -102,6 +105,12 @@ async function answerTo(question: Question, { views, locks, lockServers }: Runni
   return { sockets: server.sockets, mappings: server.mappings };
 }
 
+async function republish(now: Running, served: Served): Promise<Running> {
+  await now.images.prepareOverlay(served.overlay);
+  now.farm.publish(served);
+  return now;
+}
+
 let running: Promise<Running> | undefined;
 
 async function take(message: ToProcess, socket: unknown): Promise<void> {
@@ -111,9 +120,14 @@ async function take(message: ToProcess, socket: unknown): Promise<void> {
     tell({ kind: 'ready' });
     return;
   }
+  if (message.kind === 'published') {
+    // Later messages wait for the new farm: a connection may come from a node that only this farm has.
+    running = running?.then((now) => republish(now, deserialize(message.served)));
+    await running;
+    return;
+  }
   const now = await running;
-  if (message.kind === 'published') now?.farm.publish(message.served);
-  else if (message.kind === 'release') now?.locks?.service.release(message.address, message.why);
+  if (message.kind === 'release') now?.locks?.service.release(message.address, message.why);
   else if (message.kind === 'ask' && now !== undefined) {
     const { number, question } = message;
     await answerTo(question, now).then(

@@ -1,6 +1,7 @@
 // Shares the nodes' NFS among several processes: passes each connection to the process that has the node's private tree.
 import { connect, createServer, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
+import { serialize } from 'node:v8';
 import { type Ipv4, ipv4FromPeer, ipv4Number } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { FarmError } from '../base/errors.ts';
@@ -13,7 +14,7 @@ import type { Peer } from '../rpc/program.ts';
 import { bindError, listen, serveDatagrams } from '../rpc/server.ts';
 import { nfsRelay } from './config/directory.ts';
 import { nfsProcessesMax } from './config/farm.ts';
-import { type MountObserver, NfsMember } from './nfs-member.ts';
+import { type MountObserver, NfsMember, servedOf } from './nfs-member.ts';
 import type { LiveFarm } from './published/live.ts';
 import { holdJournals } from './roots/held-moment.ts';
 import { finishWiping, privateTrees } from './roots/private-directories.ts';
@@ -40,7 +41,8 @@ export class NfsProcesses {
     const relays = Array.from({ length: count }, (_, index) => nfsRelay(live.directory, index));
     this.members = relays.map((_, index) => new NfsMember(index, relays, live, observe, log));
     live.onPublish((published) => {
-      for (const member of this.members) member.publish(published);
+      const served = serialize(servedOf(published));
+      for (const member of this.members) member.publish(served);
     });
   }
 

@@ -1,4 +1,6 @@
 // Routes HTTP requests: boot files for machines, reports of nodes, and questions of commands by the control socket.
+
+import { setTimeout as delay } from 'node:timers/promises';
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { FarmError, sentence } from '../base/errors.ts';
@@ -10,11 +12,13 @@ import { reportPath } from '../cluster/server-messages/report.ts';
 import { nameShape } from './config/farm.ts';
 import { ctlPath, onCtl } from './ctl.ts';
 import type { HandOut } from './handed-out.ts';
+import type { ImageWatch } from './image-watch.ts';
 import type { Images } from './images/images.ts';
 import { type JobsOptions, jobsPath, onJobs } from './jobs.ts';
 import { actionsPath } from './machines/action-orders.ts';
 import { type BootActions, parseActionCommand } from './machines/action-store.ts';
 import type { Sightings } from './machines/sightings.ts';
+import type { FarmStatus } from './machines/status.ts';
 import { nodeFile } from './node-files.ts';
 import type { LiveFarm } from './published/live.ts';
 import { holdPath } from './roots/held-moment.ts';
@@ -23,6 +27,7 @@ import { wipePath } from './roots/private-directories.ts';
 export interface RouteParts {
   readonly live: LiveFarm;
   readonly images: Images;
+  readonly imageWatch: Pick<ImageWatch, 'faults'>;
   readonly actions: BootActions;
   readonly sightings: Sightings;
   readonly handOut: HandOut;
@@ -34,14 +39,22 @@ export interface RouteParts {
 
 const stagePath = '/stage';
 
+/** Milliseconds that a command waits for the server to read what the command before it has changed. */
+const reloadPatience = 3000;
+
 /** Returns true for the reports that every node sends every few seconds. These requests are not logged; news in them is. */
 export function isRoutine(path: string): boolean {
   return path === reportPath || path === resultsPath || path === stagePath;
 }
 
-export function farmRoutes({ live, images, actions, sightings, handOut, clock, wipe, hold, jobs }: RouteParts): HttpRoutes {
+export function farmRoutes({ live, images, imageWatch, actions, sightings, handOut, clock, wipe, hold, jobs }: RouteParts): HttpRoutes {
+  const status = (): FarmStatus => {
+    const { damaged, misplaced } = imageWatch.faults;
+    return { ...sightings.status(), faults: [...live.faults, ...misplaced], damagedImages: damaged };
+  };
+
   const byName = (request: HttpRequest): HttpAnswer | undefined => {
-    if (request.path === '/status') return { kind: 'json', value: sightings.status() };
+    if (request.path === '/status') return { kind: 'json', value: status() };
     return request.path === '/healthz' ? { kind: 'text', text: 'ok\n' } : undefined;
   };
 
@@ -83,6 +96,7 @@ export function farmRoutes({ live, images, actions, sightings, handOut, clock, w
 
   return async (request) => {
     const { path, client } = request;
+    if (client === undefined) await Promise.race([live.caughtUp(), delay(reloadPatience, undefined, { ref: false })]);
     const named = byName(request);
     if (named !== undefined) return named;
     if (client === undefined) return ordered(request);

@@ -16,6 +16,7 @@ import { openProber } from '../dhcp/leases/prober.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { askAgent } from './agent-call.ts';
+import { aside } from './aside.ts';
 import { bootFiles } from './boot-files.ts';
 import { type CardWatch, watchCards } from './card-watch.ts';
 import { controlSocket, stateDirectory } from './config/directory.ts';
@@ -23,6 +24,7 @@ import type { Network, Node } from './config/farm.ts';
 import { networkPool } from './config/places.ts';
 import { firstSharedOwner } from './config/shared.ts';
 import { handOut, noteAnswers } from './handed-out.ts';
+import { ImageWatch } from './image-watch.ts';
 import { Images } from './images/images.ts';
 import type { JobsOptions } from './jobs.ts';
 import { BootActions } from './machines/action-store.ts';
@@ -95,17 +97,17 @@ class FarmServer implements Service {
   /** DHCP services by the network card that their sockets are tied to. */
   private readonly tied = new Map<string, { readonly network: Network; service: Service | undefined }>();
   private cards: CardWatch | undefined;
-  /** Missing images that were logged already. */
-  private missing: ReadonlySet<string> = new Set();
+  private readonly imageWatch: ImageWatch;
 
   constructor(options: FarmServerOptions, control: Service) {
     const { directory, log, clock } = options;
     this.options = options;
     this.services = [control];
-    this.live = new LiveFarm(options);
+    this.live = new LiveFarm({ ...options, readAgain: (order) => aside('readFarm', order) });
     const { live } = this;
     this.images = new Images(directory, live.published.overlay);
     live.onPublish(({ overlay }) => this.images.replaceOverlay(overlay));
+    this.imageWatch = new ImageWatch(live, this.images, log);
     this.sightings = new Sightings(live, clock, log);
     this.actions = new BootActions(live, log);
     this.registrar = new Registrar({ live, log, clock });
@@ -121,7 +123,7 @@ class FarmServer implements Service {
     const files = bootFiles(live, (node, action) => this.plan(node, action), options.scriptTemplate);
     const handed = handOut({ files, actions, sightings, live, clock });
     const orders = { wipe: (node: string) => this.wipe(node), hold: () => holdTrees(directory, this.nfs), jobs: this.jobs() };
-    this.routes = farmRoutes({ live, images: this.images, actions, sightings, handOut: handed, clock, ...orders });
+    this.routes = farmRoutes({ live, images: this.images, imageWatch: this.imageWatch, actions, sightings, handOut: handed, clock, ...orders });
     this.shared = {
       live,
       questions: dhcpQuestions(
@@ -148,6 +150,7 @@ class FarmServer implements Service {
 
   async start(): Promise<void> {
     const { live } = this;
+    const imagesChecked = this.imageWatch.start();
     await this.prepareLeases(live.published);
     const { behindProxy } = this.options;
     const wanted = ([...serviceNames, 'ndp'] as const).filter((name) => this.options.only.includes(name === 'ndp' ? 'dhcp' : name));
@@ -164,11 +167,8 @@ class FarmServer implements Service {
     this.cards = watchCards([...this.tied.keys()], (card) => this.renewDhcp(card));
     if (behindProxy !== undefined && wanted.includes('http')) this.services.push(await startBehindProxy(behindProxy, this.shared));
     live.watch();
-    this.sayWhatIsMissing();
-    live.onPublish((published) => {
-      this.sayWhatIsMissing();
-      void this.prepareLeases(published);
-    });
+    live.onPublish((published) => void this.prepareLeases(published));
+    await imagesChecked;
   }
 
   /** Releases the locks of a node that boots: the node has forgotten them. */
@@ -240,28 +240,6 @@ class FarmServer implements Service {
     return true;
   }
 
-  /** Logs images that nodes need and that are not built: such a node gets an address, and nothing to boot. */
-  private sayWhatIsMissing(): void {
-    const { nodes } = this.live.published.farm;
-    const { log } = this.options;
-    const before = this.missing;
-    const missing = new Set<string>();
-    // The farm is published again with every machine that is added: each missing image is logged once.
-    const isNews = (what: string): boolean => {
-      missing.add(what);
-      return !before.has(what);
-    };
-    for (const image of new Set(nodes.map(({ profile }) => profile.image))) {
-      if (this.images.current(image) === undefined && isNews(image)) log('warn', 'image.missing', { image, remedy: `farm image build ${image}` });
-    }
-    for (const image of new Set(nodes.filter(({ profile }) => profile.root === 'ram').map(({ profile }) => profile.image))) {
-      const version = this.images.current(image);
-      if (version !== undefined && this.images.packedRoot(version) === undefined && isNews(version))
-        log('warn', 'image.no-ram-root', { image, version, remedy: `farm image build ${image}` });
-    }
-    this.missing = missing;
-  }
-
   private plan(node: Node, action?: BootPlan['action']): BootPlan | undefined {
     const { images, actions, sightings, options } = this;
     return bootPlan(this.live.published.farm, node, {
@@ -283,6 +261,7 @@ class FarmServer implements Service {
 
   async close(): Promise<void> {
     this.live.close();
+    this.imageWatch.close();
     await this.cards?.close();
     const tied = [...this.tied.values()].map(({ service }) => service?.close());
     await Promise.all([...tied, ...this.services.splice(0).map((service) => service.close())]);

@@ -83,3 +83,10 @@ function isManifest(value: unknown): value is ImageManifest {
   const files = typeof contents === 'object' && contents !== null ? Object.values(contents) : [undefined];
   return files.every((file) => has(file, 'sha256', 'size')) && has(root, 'bytes') && has(kernel, 'release') && has(packages) && has(bootPackages);
 }
+
+/** An image whose current version nodes cannot boot. */
+export interface DamagedImage {
+  readonly image: string;
+  readonly error: string;
+  readonly hint: string;
+}

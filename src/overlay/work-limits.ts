@@ -1,4 +1,4 @@
-// The work that a template may take: the server answers no machine while it renders.
+// The work that a template may take: no other change of the farm is published while it renders.
 
 /** Thrown if a template takes too much work or makes too much text. */
 export class TooLarge extends Error {}

@@ -1,5 +1,6 @@
 // Lays the rendered overlays over an image. The result is a `Base` that shares all other objects with the image.
-import { createHash } from 'node:crypto';
+import { createHash, type Hash } from 'node:crypto';
+import { atOnce, type Steps } from '../base/steps.ts';
 import { type Base, BaseDirectory, type BaseObject, type Content, firstOverlayId, firstPrivateId } from './base.ts';
 import type { DirectoryEntry, Name, ObjectId, Timestamp } from './tree.ts';
 
@@ -22,8 +23,18 @@ export interface OverlayFile {
 /** Most symlinks in one path, as in the kernel (path_resolution(7)). */
 const symlinkLimit = 40;
 
+/** An image with its overlays, and the files that have no place in it. */
+export interface Grafted extends Base {
+  readonly misplaced: readonly { readonly file: OverlayFile; readonly why: string }[];
+}
+
 /** Lays `files` over `image`. A file without a tag replaces the image's file of that name; a tagged file is a further version of it. */
-export function graft(image: Base, files: readonly OverlayFile[]): Base {
+export function graft(image: Base, files: readonly OverlayFile[]): Grafted {
+  return atOnce(grafting(image, files));
+}
+
+/** Does the work of `graft` in steps. */
+export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Grafted> {
   const changed = new Map<ObjectId, BaseObject>();
   const children = new Map<ObjectId, Map<Name, DirectoryEntry>>();
   const object = (id: ObjectId): BaseObject | undefined => changed.get(id) ?? image.object(id);
@@ -47,18 +58,19 @@ export function graft(image: Base, files: readonly OverlayFile[]): Base {
     changed.set(made.id, made);
     open(parent).set(made.name, { name: made.name, id: made.id, cookie: made.id });
   };
-  /** Returns the directory at `path` and creates it if it is missing. Symlinks are followed: `lib/x` of an overlay lands in `usr/lib` of the image. */
-  const directoryAt = (path: string, depth: number): ObjectId => {
+  /** Finds or creates the directory at `path`, or returns the reason why there can be none. Symlinks are followed: `lib/x` lands in `usr/lib`. */
+  const directoryAt = (path: string, depth: number): ObjectId | string => {
     if (path === '') return image.root;
-    if (depth > symlinkLimit) throw new Error(`overlay path ${path}: too many symlinks`);
+    if (depth > symlinkLimit) return `/${path} leads through too many symlinks`;
     const slash = path.lastIndexOf('/');
     const parent = directoryAt(slash < 0 ? '' : path.slice(0, slash), depth);
+    if (typeof parent === 'string') return parent;
     const name = path.slice(slash + 1);
     const entry = (children.get(parent) ?? object(parent)?.directory?.raw)?.get(name);
     const there = entry === undefined ? undefined : object(entry.id);
     if (there?.kind === 'directory') return there.id;
     if (there?.kind === 'symlink') return directoryAt(joined(view, there), depth + 1);
-    if (there !== undefined) throw new Error(`overlay path ${path}: the image has a ${there.kind} of that name`);
+    if (there !== undefined) return `/${path} is no directory`;
     const id = newId(path);
     const time = image.object(image.root)?.mtime ?? { seconds: 0, nanoseconds: 0 };
     const common = { mode: 0o755, links: 2, uid: 0, gid: 0, size: 4096, device: undefined, atime: time, mtime: time, ctime: time };
@@ -67,30 +79,32 @@ export function graft(image: Base, files: readonly OverlayFile[]): Base {
   };
 
   let bytes = 0;
+  const misplaced: Grafted['misplaced'][number][] = [];
   for (const file of files) {
+    yield;
     const slash = file.path.lastIndexOf('/');
     const parent = directoryAt(slash < 0 ? '' : file.path.slice(0, slash), 0);
+    if (typeof parent === 'string') {
+      misplaced.push({ file, why: parent });
+      continue;
+    }
     add(parent, leaf(file, newId(file.path), parent, file.path.slice(slash + 1), image));
     bytes += file.size;
   }
   let { byUser } = image;
   for (const [id, names] of children) {
+    yield;
     const directory = object(id);
     if (directory === undefined) continue;
     const entries = [...names.values()];
     const links = 2 + entries.filter((entry) => object(entry.id)?.kind === 'directory').length;
     const made = new BaseDirectory(entries);
     byUser ||= made.tags.byUser;
-    changed.set(id, {
-      ...directory,
-      links,
-      mtime: directoryTime(directory.mtime, entries),
-      ctime: directoryTime(directory.ctime, entries),
-      directory: made,
-    });
+    const time = directoryTime(directory.mtime, entries);
+    changed.set(id, { ...directory, links, mtime: time, ctime: time, directory: made });
   }
   const objectCount = image.objectCount + changed.size;
-  return { version: image.version, root: image.root, object, objectCount, totalBytes: image.totalBytes + bytes, byUser };
+  return { version: image.version, root: image.root, object, objectCount, totalBytes: image.totalBytes + bytes, byUser, misplaced };
 }
 
 /** Returns the path from the root to which a symlink leads. */
@@ -132,7 +146,7 @@ function leaf(file: OverlayFile, id: ObjectId, parent: ObjectId, name: Name, ima
 }
 
 /**
- * Returns the time of a rendered file. Its nanoseconds are a hash of the content, so the time changes exactly when the content does. By that, NFS clients
+ * Returns the time of a rendered file. The time is a hash of the content, so it changes exactly when the content does. By that, NFS clients
  * notice that their cached pages are old (RFC 1813 4.11).
  */
 function contentTime(seconds: number, body: OverlayFile['body']): Timestamp {
@@ -140,12 +154,19 @@ function contentTime(seconds: number, body: OverlayFile['body']): Timestamp {
   if (body.kind === 'bytes') hash.update(body.bytes);
   else if (body.kind === 'symlink') hash.update(body.target);
   else hash.update(body.path).update(`\0${body.stamp ?? ''}`);
-  return { seconds, nanoseconds: hash.digest().readUInt32BE(0) % 1_000_000_000 };
+  return hashedTime(seconds, hash);
 }
 
-/** Returns the time of a directory. Its nanoseconds are a hash of the entries, so the time changes exactly when the entries do. */
+/** Returns the time of a directory. The time is a hash of the entries, so it changes exactly when the entries do. */
 function directoryTime(time: Timestamp, entries: readonly DirectoryEntry[]): Timestamp {
-  const hash = createHash('sha256');
-  for (const entry of entries) hash.update(`${entry.id}\0${entry.name}\0`);
-  return { seconds: time.seconds, nanoseconds: hash.digest().readUInt32BE(0) % 1_000_000_000 };
+  return hashedTime(time.seconds, createHash('sha256').update(entries.map(({ id, name }) => `${id}\0${name}\0`).join('')));
+}
+
+/** Number of different whole seconds that a hashed time can have: twelve days. */
+const secondsSpread = 2 ** 20;
+
+/** Returns a time shortly before `latest`. The seconds differ with the hash too, because cron, Python's caches and rsync compare nothing else. */
+function hashedTime(latest: number, hash: Hash): Timestamp {
+  const digest = hash.digest();
+  return { seconds: Math.abs(latest - 1 - (digest.readUInt32BE(4) % secondsSpread)), nanoseconds: digest.readUInt32BE(0) % 1_000_000_000 };
 }

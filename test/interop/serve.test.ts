@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { formatMtree, type ManifestEntry } from '../../src/image/formats/mtree.ts';
 import { farm } from '../support/farm-under-test.ts';
+import { makeImage } from '../support/made-image.ts';
 
 const top = fileURLToPath(new URL('../..', import.meta.url));
 const command = join(top, 'bin', 'farm');
@@ -56,6 +57,17 @@ async function serve(): Promise<ChildProcess> {
     }
   }
   throw new Error(`farm serve ended: ${errors}`);
+}
+
+async function restart(): Promise<void> {
+  const ended = once(server!, 'exit');
+  server?.kill('SIGTERM');
+  await ended;
+  server = await serve();
+}
+
+function doctor(): string {
+  return spawnSync(process.execPath, [command, '-C', directory, 'doctor'], { encoding: 'utf8' }).stdout;
 }
 
 /** The next event of that name in the server's log. */
@@ -227,16 +239,46 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     mkdirSync(etc, { recursive: true });
     writeFileSync(join(etc, 'motd.hbs'), '{{farm.nothing}}');
     execFileSync('mkfifo', [join(etc, 'pipe')]);
-    const ended = once(server!, 'exit');
-    server?.kill('SIGTERM');
-    await ended;
-    server = await serve();
+    await restart();
     expect(inside('n1', 'sh', '-c', 'udhcpc -i eth0 -n -q -t 3 -T 1 -s /bin/true 2>&1')).toContain(`lease of ${addresses.n1} obtained`);
     expect(inside('n1', 'nfs-cat', url('/etc/hostname'))).toBe('n1\n');
     expect(farm(directory, 'status')).toMatch(/motd\.hbs:1:1: .*farm\.nothing[\s\S]*pipe is a FIFO/);
-    const doctor = spawnSync(process.execPath, [command, '-C', directory, 'doctor'], { encoding: 'utf8' }).stdout;
-    expect(doctor).toMatch(/overlays .*motd\.hbs[\s\S]*overlays .*pipe/);
+    expect(doctor()).toMatch(/overlays .*motd\.hbs[\s\S]*overlays .*pipe/);
     rmSync(etc, { recursive: true });
+  });
+
+  it('leaves out a file of the overlays whose directory is a file in the image, names it, and serves the rest', async () => {
+    await makeImage(join(directory, 'images'), { name: 'debian-13', files: { 'etc/issue': 'image\n' } });
+    const etc = join(directory, 'overlays/root/etc');
+    mkdirSync(join(etc, 'issue'), { recursive: true });
+    writeFileSync(join(etc, 'issue/line'), 'no place\n');
+    writeFileSync(join(etc, 'motd'), 'hello\n');
+    await restart();
+    const complaint = 'etc/issue/line has no place in image debian-13: /etc/issue is no directory';
+    expect(farm(directory, 'status')).toContain(complaint);
+    expect(doctor()).toContain(complaint);
+    expect(['issue', 'motd'].map((name) => inside('n1', 'nfs-cat', url(`/etc/${name}`)))).toEqual(['image\n', 'hello\n']);
+    rmSync(etc, { recursive: true });
+  });
+
+  it.each([
+    ['manifest.json', 'manifest.json is missing, or no manifest'],
+    ['root.mtree', 'root.mtree has 3 bytes instead of'],
+    ['kernel', 'kernel has 3 bytes instead of 6'],
+  ])('names an image whose %s is damaged, and starts again for the nodes of other images', async (file, says) => {
+    await makeImage(join(directory, 'images'), { name: 'other', files: { 'etc/issue': file } });
+    farm(directory, 'node', 'set', 'n2', 'image=other', 'root=ram');
+    writeFileSync(join(directory, 'images/other/current', file), 'bad');
+    await expect.poll(() => farm(directory, 'status'), { timeout: 30_000, interval: 500 }).toContain(says);
+    await restart();
+    expect(doctor()).toMatch(new RegExp(`BAD +image other .*${says}[\\s\\S]*farm image build other`));
+    expect(inside('n1', 'sh', '-c', 'udhcpc -i eth0 -n -q -t 3 -T 1 -s /bin/true 2>&1')).toContain(`lease of ${addresses.n1} obtained`);
+    expect(inside('n1', 'nfs-cat', url('/etc/hostname'))).toBe('n1\n');
+  });
+
+  it('answers a command with the farm that the command before it has changed', () => {
+    farm(directory, 'add-node', '52:54:00:11:00:99', '--name', 'newest');
+    expect(farm(directory, 'status')).toContain('newest');
   });
 
   it('is one for a farm: a second one is refused with a sentence', () => {

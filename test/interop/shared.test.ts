@@ -223,7 +223,7 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     expect([tree !== undefined, ...clients.map(seenBy)]).toEqual([true, true, true, false]);
     expect(views.view(sharedOwner('/opt'), tree?.generation ?? 0, ipv4('10.11.0.99'))).toBeUndefined();
     configure({ n1: 'default', n2: 'alone', n3: 'reader' });
-    live.reload();
+    await live.reload();
     expect(clients.map(seenBy)).toEqual([true, false, false]);
     live.close();
     await views.close();
@@ -253,7 +253,7 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     expect([await tries('n2'), await tries('n1'), await tries('n3')]).toEqual(['GRANTED', 'DENIED', 'ROFS']);
     const config = join(directory, 'farm.yaml');
     writeFileSync(config, readFileSync(config, 'utf8').replace(addresses.n2, '10.11.0.40'));
-    live.reload();
+    await live.reload();
     expect(events).toContain('nlm.freed 10.11.0.12 its node has moved or left');
     expect([await tries('n1'), await tries('n2')]).toEqual(['GRANTED', 'STALE_FH']);
     live.close();

@@ -8,8 +8,9 @@ import { overlayDirectory } from '../../farm/config/directory.ts';
 import { tagClient } from '../../farm/config/farm.ts';
 import { explainNode, nodeRoot } from '../../farm/explain/explain-node.ts';
 import { givenFile, type SeenFile } from '../../farm/explain/seen-file.ts';
+import { imageFaults } from '../../farm/images/image-faults.ts';
 import { overlayPath, type WhoGets, writeOverlayFile } from '../../farm/own-overlay.ts';
-import { type OwnerWords, ownerWords } from '../../farm/published/file-owners.ts';
+import { imagesOf, type OwnerWords, ownerWords } from '../../farm/published/file-owners.ts';
 import { LiveFarm, type Published } from '../../farm/published/live.ts';
 import { findTemplate, type OverlayTemplate, overlayTemplates } from '../../farm/published/overlay-templates.ts';
 import { farmDirectory } from '../options.ts';
@@ -47,8 +48,16 @@ export function overlayEdit(): Command {
         throw new FarmError('editor.failed', `${editor} ended with ${error === undefined ? `status ${status}` : sentence(error)}`, 'set EDITOR to another');
       }
       // A file that cannot be rendered is reported now; a running server goes on with the files that it has.
-      openFarm(directory).refuseFaults();
+      refuseUnusable(openFarm(directory));
     });
+}
+
+/** Throws the first reason why nodes do not get a file of the overlays. */
+function refuseUnusable(live: LiveFarm): void {
+  live.refuseFaults();
+  const { farm, overlay } = live.published;
+  const [fault] = imageFaults({ directory: live.directory, names: imagesOf(farm.nodes), overlay }).misplaced;
+  if (fault !== undefined) throw new FarmError('overlay.path', fault.error, fault.hint);
 }
 
 export function openFarm(directory: string): LiveFarm {

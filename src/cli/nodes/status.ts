@@ -43,6 +43,8 @@ function statusText(status: FarmStatus, now: number): string {
   }
   const faults = status.faults ?? [];
   if (faults.length > 0) lines.push('\nFiles of the overlays that cannot be used:\n', ...faults.map(faultText));
+  const images = (status.damagedImages ?? []).map(({ error, hint }) => `  ${error}\n    ${hint}\n`);
+  if (images.length > 0) lines.push('\nImages that nodes cannot boot:\n', ...images);
   return lines.join('');
 }
 

@@ -4,7 +4,9 @@ import { backupFindings } from '../../backup/last-backup.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
-import { overlayFaults } from '../../farm/published/farm-overlay.ts';
+import { imageFaults } from '../../farm/images/image-faults.ts';
+import { trialOverlay } from '../../farm/published/farm-overlay.ts';
+import { imagesOf } from '../../farm/published/file-owners.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlay } from '../package.ts';
@@ -21,9 +23,11 @@ export function doctorCommand(): Command {
     .action(async (options: { json?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
       const farm = loadFarm(directory);
-      const { serving, faults = overlayFaults(farm, directory, builtinOverlay) } = await fetchStatus(directory);
+      const trial = trialOverlay(farm, directory, builtinOverlay);
+      const { damaged, misplaced } = imageFaults({ directory, names: imagesOf(farm.nodes), overlay: trial.files });
+      const { serving, faults = [...trial.faults, ...misplaced] } = await fetchStatus(directory);
       const facts = await gatherFacts(farm, serving, process.getuid?.() === 0, faults);
-      const findings = [...diagnose(farm, facts), ...backupFindings(directory, Date.now())];
+      const findings = [...diagnose(farm, { ...facts, damagedImages: damaged }), ...backupFindings(directory, Date.now())];
       if (options.json === true) console.log(JSON.stringify(findings, undefined, 2));
       else {
         process.stdout.write(table(findings.map(({ check, state, says }) => [marks[state], check, says])));

@@ -1,5 +1,6 @@
 // The checks of `farm doctor`: judges the facts of this machine, and says what is wrong and what to do. Pure.
 import type { Cidr, Ipv4 } from '../../base/addresses.ts';
+import type { DamagedImage } from '../../image/built.ts';
 import { doubtsOf } from '../config/doubts.ts';
 import { cidrText, type Farm, type Network } from '../config/farm.ts';
 import type { OverlayFault } from '../published/farm-overlay.ts';
@@ -58,6 +59,7 @@ export interface ServerFacts {
   readonly keyMode: number;
   /** Names of images that were built. */
   readonly builtImages: ReadonlySet<string>;
+  readonly damagedImages?: readonly DamagedImage[];
   /** The accounts that `users_from_server` finds, or the reason why it fails; undefined if farm.yaml has no such key. */
   readonly serverAccounts: ServerAccountsFact | undefined;
   /** Files of the overlays that cannot be used, or not for all nodes. */
@@ -202,13 +204,15 @@ function firewall(farm: Farm, { firewall: rules }: ServerFacts): readonly Findin
   ];
 }
 
-function images({ profiles, nodes: all }: Farm, { builtImages }: ServerFacts): readonly Finding[] {
+function images({ profiles, nodes: all }: Farm, { builtImages, damagedImages = [] }: ServerFacts): readonly Finding[] {
   const wanted = new Set([...profiles, ...all.map(({ profile }) => profile)].map(({ image }) => image));
-  return [...wanted].map((image) =>
-    builtImages.has(image)
+  return [...wanted].map((image) => {
+    const damage = damagedImages.find((each) => each.image === image);
+    if (damage !== undefined) return { check: `image ${image}`, state: 'bad', says: damage.error, remedy: damage.hint };
+    return builtImages.has(image)
       ? { check: `image ${image}`, state: 'ok', says: 'built' }
-      : { check: `image ${image}`, state: 'bad', says: 'not built: its nodes have nothing to boot', remedy: `farm image build ${image}` },
-  );
+      : { check: `image ${image}`, state: 'bad', says: 'not built: its nodes have nothing to boot', remedy: `farm image build ${image}` };
+  });
 }
 
 function overlays({ overlayFaults }: ServerFacts): readonly Finding[] {

@@ -2,12 +2,13 @@
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
+import { atOnce, inSlices, type Steps } from '../../base/steps.ts';
 import { plainPrograms, snapshotName, snapshotPath } from '../../image/agent-snapshot.ts';
 import { squashfsFile } from '../../image/built.ts';
 import { parseMtree } from '../../image/formats/mtree.ts';
 import { fileBody } from '../../overlay/sources.ts';
 import type { Base } from '../../tree/base.ts';
-import { graft, type OverlayFile } from '../../tree/graft.ts';
+import { type Grafted, grafting, type OverlayFile } from '../../tree/graft.ts';
 import { imageBase } from '../../tree/image-base.ts';
 import { imagesDirectory } from '../config/directory.ts';
 import { withOwners } from '../published/file-owners.ts';
@@ -30,7 +31,7 @@ export class Images {
   private readonly directory: string;
   private readonly loaded = new Map<ImageVersion, Base>();
   private readonly packed = new Map<ImageVersion, { readonly root: PackedRoot | undefined }>();
-  private readonly grafted = new Map<ImageVersion, Base>();
+  private grafted = new Map<ImageVersion, Grafted>();
   private overlay: readonly OverlayFile[];
 
   constructor(farmDirectory: string, overlay: readonly OverlayFile[]) {
@@ -38,12 +39,12 @@ export class Images {
     this.overlay = overlay;
   }
 
-  /** Returns the version that nodes boot now; undefined if the image was never built. */
+  /** Returns the version that nodes boot now; undefined if the image was never built, or if its `current` is no link. */
   current(name: string): ImageVersion | undefined {
     try {
       return `${name}/${readlinkSync(join(this.directory, name, 'current'))}`;
     } catch (error) {
-      if (systemCode(error) === 'ENOENT') return undefined;
+      if (['ENOENT', 'ENOTDIR', 'EINVAL'].includes(systemCode(error) ?? '')) return undefined;
       throw error;
     }
   }
@@ -62,21 +63,34 @@ export class Images {
 
   /** Takes other overlays, for all trees that are asked for from now on. */
   replaceOverlay(overlay: readonly OverlayFile[]): void {
+    if (overlay === this.overlay) return;
     this.overlay = overlay;
     this.grafted.clear();
   }
 
+  /** Lays other overlays over the versions that are in use, while clients are answered with the present ones, and then takes them. */
+  async prepareOverlay(overlay: readonly OverlayFile[]): Promise<void> {
+    const grafted = new Map<ImageVersion, Grafted>();
+    for (const [version, image] of this.loaded) if (this.grafted.has(version)) grafted.set(version, await inSlices(this.grafting(image, overlay)));
+    this.overlay = overlay;
+    this.grafted = grafted;
+  }
+
   /** Returns the tree of a version with the overlays over it; undefined if there is no such version. Throws `image.damaged`. */
-  base(version: ImageVersion): Base | undefined {
+  base(version: ImageVersion): Grafted | undefined {
     const known = this.grafted.get(version);
     if (known !== undefined) return known;
     const image = this.load(version);
     if (image === undefined) return undefined;
-    const overlay = withOwners(this.overlay, join(this.directory, version, 'root'));
-    const snapshot = this.snapshot(version);
-    const base = graft(image, snapshot === undefined ? overlay : [...overlay, snapshot]);
+    const base = atOnce(this.grafting(image, this.overlay));
     this.grafted.set(version, base);
     return base;
+  }
+
+  private *grafting(image: Base, files: readonly OverlayFile[]): Steps<Grafted> {
+    const overlay = withOwners(files, join(this.directory, image.version, 'root'));
+    const snapshot = this.snapshot(image.version, files);
+    return yield* grafting(image, snapshot === undefined ? overlay : [...overlay, snapshot]);
   }
 
   /** Returns the tree of a version without overlays; undefined if there is no such version. Throws `image.damaged`. */
@@ -85,8 +99,8 @@ export class Images {
   }
 
   /** Returns the startup snapshot of the agent for nodes of this version; undefined if none was made of the agent that they get now. */
-  private snapshot(version: ImageVersion): OverlayFile | undefined {
-    const programs = plainPrograms.map((name) => this.overlay.find(({ path }) => path === `usr/lib/farm/${name}`)?.body);
+  private snapshot(version: ImageVersion, overlay: readonly OverlayFile[]): OverlayFile | undefined {
+    const programs = plainPrograms.map((name) => overlay.find(({ path }) => path === `usr/lib/farm/${name}`)?.body);
     const contents = programs.flatMap((body) => (body?.kind === 'file' ? [readFileSync(body.path)] : []));
     if (contents.length < plainPrograms.length) return undefined;
     const origin = join(this.directory, version, snapshotName(contents));

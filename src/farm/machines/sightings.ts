@@ -157,7 +157,7 @@ export class Sightings {
 
   status(): FarmStatus {
     const told = { reports: this.reports, word: (id: number) => this.cluster.of(id) };
-    return { ...farmStatus(this.live.published.farm, this.observatory.all(), told, true, this.clock.now()), faults: this.live.faults };
+    return farmStatus(this.live.published.farm, this.observatory.all(), told, true, this.clock.now());
   }
 
   async close(): Promise<void> {

@@ -1,6 +1,8 @@
 // Makes the status of a farm, for `farm status`: all nodes with their stage, and the machines that are no nodes.
+
 import { present } from '../../base/fields.ts';
 import type { AgentReport } from '../../cluster/server-messages/report.ts';
+import type { DamagedImage } from '../../image/built.ts';
 import { cardsOf, type Farm, type Node } from '../config/farm.ts';
 import type { OverlayFault } from '../published/farm-overlay.ts';
 import type { ClusterWord } from './cluster-view.ts';
@@ -45,6 +47,8 @@ export interface FarmStatus {
   readonly unknown: readonly Stranger[];
   /** Files of the overlays that the running server cannot use, or not for all nodes. */
   readonly faults?: readonly OverlayFault[];
+  /** Images that nodes cannot boot; absent if no server runs. */
+  readonly damagedImages?: readonly DamagedImage[];
   /** Sentences about damaged lines of `state/observed`, which were left out. Only if no server runs. */
   readonly damaged?: readonly string[];
 }

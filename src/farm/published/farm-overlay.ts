@@ -24,7 +24,7 @@ export interface OverlayFault {
 export interface FarmOverlay {
   readonly files: readonly OverlayFile[];
   readonly map: MapInForce;
-  readonly faults: readonly (OverlayFault & { readonly cause: FarmError })[];
+  readonly faults: readonly (OverlayFault & { readonly cause: Pick<FarmError, 'code' | 'message'> })[];
   /** The files without a fault, by their origin. The next rendering takes them in place of versions that cannot be used. */
   readonly good: ReadonlyMap<string, OverlaySource>;
 }
@@ -123,8 +123,8 @@ function mapOrOther(
   }
 }
 
-/** Returns the faults that the overlays have with this farm. Needs no secret: faults do not depend on it. */
-export function overlayFaults(farm: Farm, directory: string, builtinOverlay: string): readonly OverlayFault[] {
+/** Renders the overlays with made-up keys, to find their faults: those do not depend on the farm's secret. */
+export function trialOverlay(farm: Farm, directory: string, builtinOverlay: string): FarmOverlay {
   const hostKey = { private: 'none', public: 'none' };
-  return renderFarmOverlay({ farm, directory, builtinOverlay, key: Buffer.alloc(32), hostKey: () => hostKey }).faults;
+  return renderFarmOverlay({ farm, directory, builtinOverlay, key: Buffer.alloc(32), hostKey: () => hostKey });
 }

@@ -93,7 +93,8 @@ function unknown({ user, group }: OwnerNames, accounts: Accounts): readonly stri
   ];
 }
 
-function imagesOf(nodes: Farm['nodes']): readonly string[] {
+/** Returns the names of the images that these nodes boot. */
+export function imagesOf(nodes: Farm['nodes']): readonly string[] {
   return [...new Set(nodes.map(({ profile }) => profile.image))];
 }
 

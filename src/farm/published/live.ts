@@ -3,18 +3,17 @@ import { type FSWatcher, lstatSync, mkdirSync, realpathSync, watch } from 'node:
 import { basename, dirname, join } from 'node:path';
 import { FarmError, sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import { OneAtATime } from '../../base/one-at-a-time.ts';
 import type { OverlaySource } from '../../overlay/render.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
-import { loadFarm } from '../config/config.ts';
 import { configFile, overlayDirectory } from '../config/directory.ts';
 import { doubtsOf } from '../config/doubts.ts';
 import type { Farm, Network } from '../config/farm.ts';
 import { indexFarm, type Registry } from '../config/registry.ts';
-import { accountFiles, accountsDirectory, readServerAccounts } from '../config/server-account-files.ts';
-import { withServerAccounts } from '../config/server-accounts.ts';
+import { accountFiles, accountsDirectory } from '../config/server-account-files.ts';
 import { readKey } from '../edit/key-file.ts';
-import { type FarmOverlay, type OverlayFault, ownerFaults, renderFarmOverlay } from './farm-overlay.ts';
-import { hostKeys } from './host-keys.ts';
+import { type FarmOverlay, type OverlayFault, ownerFaults } from './farm-overlay.ts';
+import { type FarmReading, type ReadingOrder, readFarm } from './reading.ts';
 
 /** A farm with everything that is derived from farm.yaml and the templates. All parts belong to the same texts. */
 export interface Published extends Registry {
@@ -32,6 +31,8 @@ export interface LiveFarmOptions {
   readonly log: Log;
   /** Directory of passwd, group and shadow for `users_from_server`. */
   readonly accounts?: string;
+  /** Reads the farm after a change. A server has another thread do it. */
+  readonly readAgain?: (order: ReadingOrder) => Promise<FarmReading>;
 }
 
 /** Milliseconds after a change before the farm is read: an editor writes, renames and sets times in one go. */
@@ -53,13 +54,15 @@ export class LiveFarm {
   private timer: NodeJS.Timeout | undefined;
   /** When the farm was last read, in milliseconds since the epoch. */
   private readAt = 0;
+  private readonly reloads = new OneAtATime(() => this.reload());
+  private isClosed = false;
 
   /** Reads the farm. Throws `FarmError` if farm.yaml is wrong; files of the overlays that are wrong are in `faults`. */
   constructor(options: LiveFarmOptions) {
     this.options = options;
     this.directory = options.directory;
     this.key = readKey(options.directory);
-    this.current = this.read();
+    this.current = this.take(readFarm(this.nextOrder()));
   }
 
   /** The last farm that was right. */
@@ -75,7 +78,7 @@ export class LiveFarm {
   /** Throws the first fault of the overlays, for commands that must have all files. */
   refuseFaults(): void {
     const [fault] = this.presentFaults();
-    if (fault !== undefined) throw fault.cause;
+    if (fault !== undefined) throw new FarmError(fault.cause.code, fault.cause.message, fault.hint);
   }
 
   /** Looks for the owners of files anew, because images change without a change of the overlays. */
@@ -88,33 +91,34 @@ export class LiveFarm {
     this.listeners.push(listener);
   }
 
-  /** Reads farm.yaml, the templates and everything else that the farm is made of. Throws `FarmError` if anything but a file of the overlays is wrong. */
-  private read(): Published {
-    const { directory, builtinOverlay, programFiles, log, accounts } = this.options;
+  private nextOrder(): ReadingOrder {
+    const { directory, builtinOverlay, accounts } = this.options;
     this.readAt = Date.now();
-    const written = loadFarm(directory);
-    const found = readServerAccounts(written, accounts);
-    const farm = found === undefined ? written : withServerAccounts(written, found);
-    for (const warning of found?.warnings ?? []) log('warn', 'users.doubtful', { warning });
+    return { directory, builtinOverlay, accounts, key: this.key, before: this.goodSources };
+  }
+
+  /** Logs the doubts and new faults of a reading, and returns the farm to publish. */
+  private take({ farm, accountWarnings, files, map, faults, good }: FarmReading): Published {
+    const { programFiles, log } = this.options;
+    for (const warning of accountWarnings) log('warn', 'users.doubtful', { warning });
     for (const { says, remedy } of doubtsOf(farm)) log('warn', 'config.doubtful', { warning: says, hint: remedy });
-    const keys = hostKeys(directory, this.key);
-    const { files, map, faults, good } = renderFarmOverlay({ farm, directory, builtinOverlay, key: this.key, hostKey: keys.of, before: this.goodSources });
     for (const { line, message } of map.warnings) log('warn', 'map.doubtful', { file: map.file, line, message });
     // The farm is read again with every machine that is added: each fault is logged once.
     const known = new Set(this.overlayFaults.map(({ cause }) => cause.message));
     for (const { file, error, hint, kept, cause } of faults) if (!known.has(cause.message)) log('error', 'config.rejected', { file, error, hint, kept });
     this.overlayFaults = faults;
     this.goodSources = good;
-    keys.save();
     return { farm, overlay: [...files, ...programFiles], openmosixMap: map.text, ...indexFarm(farm) };
   }
 
   /** Reads the farm again and publishes it to all listeners. An error is logged, and the last farm that was right stays published. */
-  reload(): void {
-    const { log } = this.options;
+  async reload(): Promise<void> {
+    const { log, readAgain = readFarm } = this.options;
     const before = this.current.farm;
     try {
-      this.current = this.read();
+      const reading = await readAgain(this.nextOrder());
+      if (this.isClosed) return;
+      this.current = this.take(reading);
     } catch (error) {
       const hint = error instanceof FarmError ? error.hint : undefined;
       log('error', 'config.rejected', { error: sentence(error), hint, kept: 'the last good configuration' });
@@ -130,11 +134,23 @@ export class LiveFarm {
     for (const listener of this.listeners) listener(this.current);
   }
 
+  private reloadSoon(): void {
+    clearTimeout(this.timer);
+    this.timer = undefined;
+    this.reloads.ask();
+  }
+
+  /** Resolves when all changes that were noticed until now are published or rejected. */
+  caughtUp(): Promise<void> {
+    if (this.timer !== undefined) this.reloadSoon();
+    return this.reloads.done;
+  }
+
   /** Follows changes on disk until `close`. */
   watch(): void {
     const changed = (): void => {
       clearTimeout(this.timer);
-      this.timer = setTimeout(() => this.reload(), settleTime);
+      this.timer = setTimeout(() => this.reloadSoon(), settleTime);
     };
     // The directory is watched, not the file: editors and farm's commands replace farm.yaml by rename. If it is a symlink, they replace the file that it names.
     const config = join(this.directory, configFile);
@@ -169,6 +185,7 @@ export class LiveFarm {
   }
 
   close(): void {
+    this.isClosed = true;
     clearTimeout(this.timer);
     for (const watcher of this.watchers.splice(0)) watcher.close();
   }

@@ -169,7 +169,7 @@ describe('the registrar', () => {
     const world = farm('10.11.0.10-10.11.0.99');
     expect([3, 1, 3, 2].map((number) => ask(world, number))).toEqual(['registering', 'registering', 'registering', 'registering']);
     await vi.advanceTimersByTimeAsync(500);
-    world.live.reload();
+    await world.live.reload();
     expect(loadFarm(world.directory).nodes.map(({ name, mac: of, address }) => [name, of, address])).toEqual([
       ['n1', card(3), '10.11.0.10'],
       ['n2', card(1), '10.11.0.11'],
@@ -193,7 +193,7 @@ describe('the registrar', () => {
     const world = farm('10.11.0.10-10.11.0.11');
     for (const number of [1, 2, 3, 4]) ask(world, number);
     await vi.advanceTimersByTimeAsync(500);
-    world.live.reload();
+    await world.live.reload();
     expect(loadFarm(world.directory).nodes.map(({ mac: of }) => of)).toEqual([card(1), card(2)]);
     expect(world.log.filter((line) => line.startsWith('register.failed'))).toEqual([`register.failed ${card(3)}`]);
     expect(ask(world, 3)).toBe('unknown-machine');

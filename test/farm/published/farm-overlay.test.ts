@@ -63,13 +63,13 @@ describe('a farm whose overlays have a bad file', () => {
     overlay(name, 'I am {{node.name}}');
     const live = open();
     overlay(name, 'I am {{node.nmae}}');
-    live.reload();
+    await live.reload();
     await addNodes(directory, [{ mac: mac('52:54:00:00:00:03') }]);
-    live.reload();
+    await live.reload();
     expect(contents(live)).toMatchObject({ 'etc/name$$HOST=n1$$': 'I am n1', 'etc/name$$HOST=n3$$': 'I am n3' });
     expect(logged.filter((fields) => fields?.['event'] === 'config.rejected')).toMatchObject([{ kept: 'the last good version of this file' }]);
     overlay(name, 'Now {{node.name}}');
-    live.reload();
+    await live.reload();
     expect(contents(live)).toMatchObject({ 'etc/name$$HOST=n1$$': 'Now n1' });
     expect(live.faults).toEqual([]);
   });

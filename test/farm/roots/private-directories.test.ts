@@ -83,28 +83,28 @@ function names(tree: Tree): readonly string[] {
 }
 
 describe('a quota', () => {
-  it("is the node's own or its profile's, and another one in farm.yaml holds at once", () => {
+  it("is the node's own or its profile's, and another one in farm.yaml holds at once", async () => {
     const { directory, live, mounted } = openFarm();
     const tree = mounted();
     expect(tree.space()).toMatchObject({ totalBytes: 8192, totalObjects: 50 });
     const file = tree.create(tree.root, 'f', { kind: 'file' }, {});
     expect(() => tree.write(file, 0, Buffer.alloc(9000))).toThrow(/8192 bytes/);
     writeFileSync(join(directory, 'farm.yaml'), yaml(', quota: 1m'));
-    live.reload();
+    await live.reload();
     expect(tree.space()).toMatchObject({ totalBytes: 1024 ** 2, totalObjects: 50 });
     tree.write(file, 0, Buffer.alloc(9000));
     writeFileSync(join(directory, 'farm.yaml'), yaml(''));
-    live.reload();
+    await live.reload();
     expect(() => tree.write(file, 12_288, Buffer.alloc(1))).toThrow(/8192 bytes/);
     tree.write(file, 0, Buffer.alloc(9000));
   });
 });
 
 describe('the reserve', () => {
-  it.skipIf(!isRoot)('is left free by shared paths too', () => {
+  it.skipIf(!isRoot)('is left free by shared paths too', async () => {
     const { directory, live, mounted } = openFarm();
     writeFileSync(join(directory, 'farm.yaml'), `${yaml('')}reserve: 1000t\n`);
-    live.reload();
+    await live.reload();
     const tree = mounted(checkpointsPath);
     expect(tree.space().freeBytes).toBe(0);
     expect(() => tree.create(tree.root, 'f', { kind: 'file' }, {})).toThrow(/kept free/);

@@ -1,0 +1,28 @@
+// Entry point of the thread that aside.ts starts: does one task, and posts its outcome.
+import { deserialize, serialize } from 'node:v8';
+import { parentPort, workerData } from 'node:worker_threads';
+import { FarmError } from '../base/errors.ts';
+import type { imageFaults } from './images/image-faults.ts';
+import type { readFarm } from './published/reading.ts';
+
+export interface AsideTasks {
+  readonly readFarm: typeof readFarm;
+  readonly imageFaults: typeof imageFaults;
+}
+
+export type AsideOutcome<Result> =
+  | { readonly kind: 'done'; readonly result: Result }
+  | ({ readonly kind: 'refused' } & Pick<FarmError, 'code' | 'message' | 'hint'>);
+
+async function outcome(): Promise<AsideOutcome<unknown>> {
+  const { name, input } = deserialize(workerData);
+  const task = name === 'readFarm' ? (await import('./published/reading.ts')).readFarm : (await import('./images/image-faults.ts')).imageFaults;
+  try {
+    return { kind: 'done', result: task(input) };
+  } catch (error) {
+    if (!(error instanceof FarmError)) throw error;
+    return { kind: 'refused', code: error.code, message: error.message, hint: error.hint };
+  }
+}
+
+parentPort?.postMessage(serialize(await outcome()));

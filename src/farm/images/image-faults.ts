@@ -1,0 +1,60 @@
+// Finds images that nodes cannot boot, and files of the overlays that have no place in an image. `farm image verify` reads the contents, too.
+import { createHash } from 'node:crypto';
+import { readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { FarmError, sentence, systemCode } from '../../base/errors.ts';
+import { type DamagedImage, readManifest } from '../../image/built.ts';
+import type { OverlayFile } from '../../tree/graft.ts';
+import { imagesDirectory } from '../config/directory.ts';
+import type { OverlayFault } from '../published/farm-overlay.ts';
+import { Images, type ImageVersion } from './images.ts';
+
+export interface ImageCheck {
+  readonly directory: string;
+  /** Names of the images. */
+  readonly names: readonly string[];
+  readonly overlay: readonly OverlayFile[];
+}
+
+export interface ImageFaults {
+  readonly damaged: readonly DamagedImage[];
+  readonly misplaced: readonly OverlayFault[];
+}
+
+/** Checks the current version of each image. An image that was never built has no fault. */
+export function imageFaults({ directory, names, overlay }: ImageCheck): ImageFaults {
+  const images = new Images(directory, overlay);
+  const damaged: DamagedImage[] = [];
+  const misplaced = new Map<string, OverlayFault>();
+  for (const image of names) {
+    try {
+      const version = images.current(image);
+      if (version === undefined) continue;
+      checkFiles(join(imagesDirectory(directory), version), version);
+      for (const { file: made, why } of images.base(version)?.misplaced ?? []) {
+        const file = made.origin ?? made.path;
+        const error = `${file} has no place in image ${image}: ${why}`;
+        const count = (misplaced.get(file)?.count ?? 0) + 1;
+        misplaced.set(file, { file, error, hint: 'give the file another path', count, kept: 'nothing of this file with that image' });
+      }
+    } catch (error) {
+      if (systemCode(error) === undefined) throw error;
+      damaged.push({ image, error: sentence(error), hint: `build or import it again (farm image build ${image}), or go back: farm image rollback ${image}` });
+    }
+  }
+  return { damaged, misplaced: [...misplaced.values()] };
+}
+
+/** Throws `image.damaged` unless all files of the manifest have their size, and the list of the root's files its checksum. */
+function checkFiles(directory: string, version: ImageVersion): void {
+  const damage = (what: string) => new FarmError('image.damaged', `image ${version} is damaged: ${what}`);
+  const manifest = readManifest(directory);
+  if (manifest === undefined) throw damage('manifest.json is missing, or no manifest');
+  if (statSync(join(directory, 'root'), { throwIfNoEntry: false }) === undefined) throw damage('root/ is missing');
+  for (const [name, { size, sha256 }] of Object.entries(manifest.contents)) {
+    const path = join(directory, name);
+    const found = statSync(path, { throwIfNoEntry: false })?.size;
+    if (found !== size) throw damage(found === undefined ? `${name} is missing` : `${name} has ${found} bytes instead of ${size}`);
+    if (name === 'root.mtree' && createHash('sha256').update(readFileSync(path)).digest('hex') !== sha256) throw damage(`${name} has been changed`);
+  }
+}
