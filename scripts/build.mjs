@@ -1,19 +1,29 @@
 // Compiles src/ to dist/ and bundles the node agent into one file. Run by `npm run build` and, through `prepare`, by `npm install`.
-import { execFileSync } from 'node:child_process';
 import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
 import { noticesOf } from './production-packages.mjs';
 
 const top = fileURLToPath(new URL('..', import.meta.url));
 rmSync(join(top, 'dist'), { recursive: true, force: true });
-execFileSync(process.execPath, [join(top, 'node_modules/typescript/bin/tsc'), '-p', 'tsconfig.build.json'], { cwd: top, stdio: 'inherit' });
+// Compiles each file by itself, without a check of types: `npm run types` makes that, and takes twenty times as long.
+await build({
+  ...{ bundle: true, platform: 'node', format: 'esm', target: 'node20', sourcemap: true, logLevel: 'warning' },
+  ...{ absWorkingDir: top, entryPoints: ['src/**/*.ts'], outbase: 'src', outdir: 'dist' },
+  plugins: [
+    {
+      name: 'imports stay',
+      setup: (plugin) =>
+        plugin.onResolve({ filter: /./ }, ({ kind, path }) => (kind === 'entry-point' ? undefined : { path: path.replace(/\.ts$/, '.js'), external: true })),
+    },
+  ],
+});
 
 const { commandNames, commandsFor } = await import(join(top, 'dist/cli/commands.js'));
 const { outlineOf } = await import(join(top, 'dist/cli/help/outline.js'));
 writeFileSync(join(top, 'dist/cli/outlines.json'), JSON.stringify((await commandsFor(commandNames)).map(outlineOf)));
 
-const { build } = await import('esbuild');
 // Nodes of Debian 12 and Ubuntu 24.04 have Node 18.
 const common = /** @type {const} */ ({ bundle: true, platform: 'node', format: 'esm', target: 'node18', logLevel: 'warning' });
 await build({ ...common, entryPoints: [join(top, 'src/agent/main.ts')], outfile: join(top, 'dist/agent/farm-agent.mjs') });
@@ -34,7 +44,7 @@ await build({
 });
 copyFileSync(join(top, 'src/agent/tools/mosrun'), join(top, 'dist/agent/mosrun'));
 
-// Bundles the command and the programs that it starts, in place of what tsc made of them: Node.js takes a quarter of a second to find and read 500 files,
+// Bundles the command and the programs that it starts, in place of their single files: Node.js takes a quarter of a second to find and read 500 files,
 // for every Tab. The bundles stay one folder below dist/, as the sources are below src/: src/cli/package.ts finds the package's own files from there.
 const cli = await build({
   ...common,
