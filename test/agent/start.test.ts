@@ -13,6 +13,7 @@ let place: string;
 beforeEach(() => {
   place = mkdtempSync(join(tmpdir(), 'farm-start-'));
   mkdirSync(join(place, 'run'));
+  writeFileSync(join(place, 'farm-tools.mjs'), '');
   writeFileSync(join(place, 'node'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
   const moved = script.replaceAll('/usr/lib/farm', place).replaceAll('/run/farm', join(place, 'run')).replaceAll('/usr/bin/node', join(place, 'node'));
   writeFileSync(join(place, 'start'), moved, { mode: 0o755 });

@@ -21,8 +21,9 @@ beforeEach(async () => {
   places = { jobs: join(top, 'jobs'), cgroups: join(top, 'cgroups'), devices: '/dev', rootOf: () => Promise.resolve('/'), isOwn: () => false };
   directory = join(places.jobs, id);
   for (const path of [directory, join(places.cgroups, id), join(places.cgroups, 'holders')]) mkdirSync(path, { recursive: true });
-  holder = spawn('sleep', ['60'], { env: { ...process.env, FARM_JOB: directory }, stdio: 'ignore' });
-  await new Promise((resolve) => holder.once('spawn', resolve));
+  holder = spawn('sh', ['-c', 'echo; read -r line'], { env: { ...process.env, FARM_JOB: directory } });
+  // The event `spawn` comes amid execve(2), when /proc shows no environment yet.
+  await new Promise((resolve) => holder.stdout?.once('data', resolve));
   writeFileSync(join(places.cgroups, 'holders/cgroup.procs'), `${holder.pid}\n`);
 });
 afterEach(() => {

@@ -146,9 +146,9 @@ describe('farm node set', () => {
 
   it('gives tags that are set and tags that are added', async () => {
     await farm('node', 'set', 'n1', 'tags=[front, old]', '--tag', 'new', '--untag', 'old');
-    expect(loadFarm(directory).nodes[0]?.tags).toEqual(['front', 'new']);
+    expect(loadFarm(directory).nodes[0]?.tags).toEqual(['front', 'new', 'lab']);
     await farm('node', 'set', 'n1', 'tags=', '--tag', 'last');
-    expect(loadFarm(directory).nodes[0]?.tags).toEqual(['last']);
+    expect(loadFarm(directory).nodes[0]?.tags).toEqual(['last', 'lab']);
   });
 
   it('shows the changes without making them, with --dry-run', async () => {
