@@ -18,6 +18,7 @@ packages:
   - procps
   - nodejs
   - nfs-common   # for shared paths, with the rpc.statd that their locks need (docs/decisions/shared-paths.md)
+  - systemd-timesyncd   # takes the time from the server
   - netbase      # mount.nfs looks tcp up in its /etc/protocols
 
 # Unpacked, not installed: a node boots with farm's initramfs, not with one built by the package's scripts.

@@ -25,6 +25,7 @@ packages:
   - nfs-common   # for shared paths, with the rpc.statd that their locks need (docs/decisions/shared-paths.md)
   - libnss-systemd   # for `users` of farm.yaml (docs/decisions/accounts.md)
   - criu         # moves jobs from node to node (docs/decisions/jobs.md)
+  - systemd-timesyncd   # takes the time from the server
   - netbase      # mount.nfs looks tcp up in its /etc/protocols
 
 # Unpacked, not installed: a node boots with farm's initramfs, not with one built by the package's scripts. Others are linux-image-cloud-amd64,
@@ -40,7 +41,7 @@ modules:
   - nfs
   - squashfs   # for root: ram, with overlay
   - overlay
-  - disk       # for farm boot NODE reinstall
+  - disk       # for farm boot NODE reinstall, and farm media --all
 
 # Shell patterns of paths that dpkg does not unpack.
 exclude:

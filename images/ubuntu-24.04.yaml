@@ -18,6 +18,7 @@ packages:
   - procps
   - nodejs
   - nfs-common
+  - systemd-timesyncd   # takes the time from the server
   - netbase
 
 # For virtual machines, linux-image-virtual is smaller: it lacks most drivers of network cards.

@@ -6,7 +6,7 @@ import { ast, defineRule, registerDiagnostic } from '@biomejs/runtime/plugin';
 const floors = [
   ['base'],
   ['base/network', 'overlay/tags', 'cluster/map', 'lab'],
-  ['tree', 'rpc', 'dhcp', 'ndp', 'tftp', 'cluster'],
+  ['tree', 'rpc', 'dhcp', 'ndp', 'ntp', 'tftp', 'cluster'],
   ['tree/private', 'overlay', 'rpc/portmap', 'dhcp/leases', 'cluster/balancing'],
   ['tree/disk', 'nfs', 'boot', 'image/formats'],
   ['nfs/operations', 'image'],

@@ -1,4 +1,4 @@
-// Starts DHCP, TFTP, HTTP, NFS and router advertisements on one network, each with the farm's answers.
+// Starts DHCP, TFTP, HTTP, NFS, NTP and router advertisements on one network, each with the farm's answers.
 import { join } from 'node:path';
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
@@ -12,6 +12,7 @@ import type { LeaseStore } from '../dhcp/leases/lease-store.ts';
 import type { DhcpQuestions } from '../dhcp/questions.ts';
 import { startDhcpServer } from '../dhcp/server.ts';
 import { startRouterAdvertiser } from '../ndp/server.ts';
+import { startNtpServer } from '../ntp/server.ts';
 import { startTftpServer } from '../tftp/server.ts';
 import { tftpBody } from './boot-files.ts';
 import { uploadDirectory } from './config/directory.ts';
@@ -20,9 +21,10 @@ import type { HandOut } from './handed-out.ts';
 import type { Sightings } from './machines/sightings.ts';
 import type { NfsProcesses } from './nfs-processes.ts';
 import { hearsDhcp, type LiveFarm } from './published/live.ts';
+import { ntpServers } from './published/values.ts';
 import { isRoutine } from './routes.ts';
 
-export const serviceNames = ['dhcp', 'tftp', 'http', 'nfs'] as const;
+export const serviceNames = ['dhcp', 'tftp', 'http', 'nfs', 'ntp'] as const;
 export type ServiceName = (typeof serviceNames)[number];
 
 /** The parts that the services of all networks have in common. */
@@ -84,6 +86,9 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
     });
   },
   nfs: async ({ server }, { nfs }) => (await nfs()).serve(server),
+  // A farm that names time servers leaves the port to them: one may run on this machine, and start later.
+  ntp: async ({ server, options }, { live, clock, log }) =>
+    ntpServers([options, live.published.farm.options]).length > 0 ? undefined : startNtpServer(server, clock, log),
   // Router advertisements run wherever DHCP does: iPXE asks for both at once, and waits for both.
   ndp: async ({ link }, { sightings, log, clock }) =>
     startRouterAdvertiser({ interface: link.interface, isLoading: (mac) => sightings.isLoading(mac), log, clock }),

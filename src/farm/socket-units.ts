@@ -1,6 +1,7 @@
 // Writes systemd.socket(5) units, with which systemd opens the sockets of `farm serve`, so that the server needs no root.
 import { tiedName } from '../base/network/passed-sockets.ts';
 import { nfsPort } from '../nfs/server.ts';
+import { ntpPort } from '../ntp/server.ts';
 import { portmapPort } from '../rpc/portmap/mappings.ts';
 import type { Farm } from './config/farm.ts';
 import { hearsDhcp } from './published/live.ts';
@@ -35,6 +36,8 @@ export function socketUnits({ networks, httpPort, tls }: Pick<Farm, 'networks' |
     ]),
     // The port mapper has its own unit, because the system's rpcbind may have the port. Then farm registers with rpcbind.
     unit('farm-portmap.socket', 'port mapper', [...streams(portmapPort), ...datagrams(portmapPort), ...bound]),
+    // The same holds for the time, and chrony or ntpd.
+    unit('farm-ntp.socket', 'time', [...datagrams(ntpPort), ...bound]),
     ...direct
       .filter(({ network }) => hearsDhcp(network, networks))
       .map(({ network: { name }, card }) =>

@@ -18,6 +18,7 @@ const later: Readonly<Record<string, readonly string[]>> = {
     'systemd-ask-password-console.path',
     'systemd-pstore.service',
     'systemd-random-seed.service',
+    'systemd-timesyncd.service',
     'systemd-udev-trigger.service',
   ],
   'sockets.target': [

@@ -15,7 +15,7 @@ const units = (farm = text) => new Map(socketUnits(parseFarm(farm, '/srv/lab')).
 
 describe('the socket units', () => {
   it('are one for addresses, one for the port mapper, and one for each card with DHCP', () => {
-    expect([...units().keys()]).toEqual(['farm.socket', 'farm-portmap.socket', 'farm-dhcp-main.socket']);
+    expect([...units().keys()]).toEqual(['farm.socket', 'farm-portmap.socket', 'farm-ntp.socket', 'farm-dhcp-main.socket']);
   });
 
   it('have every port on the address of every network', () => {

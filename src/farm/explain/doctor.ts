@@ -199,7 +199,7 @@ function firewall(farm: Farm, { firewall: rules }: ServerFacts): readonly Findin
       check: 'firewall',
       state: 'warn',
       says: `${rules.join('; ')}`,
-      remedy: `let in from the nodes: ${[...all, '111/tcp', '111/udp', '4045-4046/tcp', '4045-4046/udp'].join(' ')}`,
+      remedy: `let in from the nodes: ${[...all, '111/tcp', '111/udp', '123/udp', '4045-4046/tcp', '4045-4046/udp'].join(' ')}`,
     },
   ];
 }

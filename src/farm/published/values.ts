@@ -17,6 +17,7 @@ export function templateValues(farm: Farm, key: Buffer, map: string, hostKey = (
       ...(farm.domain === '' ? {} : { domain: farm.domain }),
       httpPort: farm.httpPort,
       servers: main === undefined ? [] : [{ name: server, fqdn: fqdn(farm, { name: server }), address: main.server }],
+      addresses: [...new Set(farm.networks.map((network) => network.server))],
       nameServers: [...new Set(farm.networks.flatMap(({ nameServers }) => nameServers))],
       sshKeys: farm.sshKeys,
       map: map.trimEnd(),
@@ -99,7 +100,7 @@ function isIn(path: string, directory: string): boolean {
 }
 
 /** Returns the NTP servers of DHCP option 42 (RFC 2132 8.3) in the first list of `options` that has any. */
-function ntpServers(options: readonly (readonly FarmOption[])[]): readonly Ipv4[] {
+export function ntpServers(options: readonly (readonly FarmOption[])[]): readonly Ipv4[] {
   const data = options.flat().find(({ code }) => code === 42)?.value ?? Buffer.alloc(0);
   return Array.from({ length: Math.floor(data.length / 4) }, (_, index) => ipv4FromNumber(data.readUInt32BE(index * 4)));
 }
