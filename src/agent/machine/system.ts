@@ -1,6 +1,7 @@
 // Asks systemd how far this node's boot is, and which units have failed: systemctl(1) is-system-running and list-units.
-// The call with --wait learns the moment at which the boot is complete; later calls look now and then.
+// The call with --wait learns the moment at which the boot is complete; later calls look now and then. OpenRC has its state in files.
 import { execFile } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { failedUnitsMax, unitForm } from '../../cluster/server-messages/report.ts';
 
 /** Pauses between two looks, during and after the boot, in milliseconds. Each look costs a process, and a booted system rarely changes its state. */
@@ -8,6 +9,8 @@ const bootingPoll = 5000;
 const bootedPoll = 30_000;
 /** Time that systemctl may take, in milliseconds: it answers at once, and hangs only if systemd does. */
 const answerTimeout = 10_000;
+
+const openrc = '/run/openrc';
 
 /** Returns true if the state means that the boot is complete; `degraded` is complete with failed units. */
 export function isUp(state: string): boolean {
@@ -26,8 +29,12 @@ export function watchSystem(onState: (state: SystemState) => void, signal: Abort
   let last: string | undefined;
   let told = '';
   let timer: NodeJS.Timeout | undefined;
-  const tell = async (word: string) => {
-    const failedUnits = word === 'degraded' ? await failed(signal) : [];
+  const ask = async (flags: readonly string[], timeout: number): Promise<SystemState> => {
+    if (existsSync(`${openrc}/softlevel`)) return openrcState();
+    const word = await systemState(flags, signal, timeout);
+    return { word, failedUnits: word === 'degraded' ? await failed(signal) : [] };
+  };
+  const tell = ({ word, failedUnits }: SystemState) => {
     const news = [word, ...failedUnits].join(' ');
     if (signal.aborted || news === told) return;
     last = word;
@@ -35,12 +42,20 @@ export function watchSystem(onState: (state: SystemState) => void, signal: Abort
     onState({ word, failedUnits });
   };
   const look = async () => {
-    await tell(await systemState([], signal, answerTimeout));
+    tell(await ask([], answerTimeout));
     if (!signal.aborted) timer = setTimeout(() => void look(), isUp(last ?? '') ? bootedPoll : bootingPoll);
   };
   signal.addEventListener('abort', () => clearTimeout(timer), { once: true });
   void look();
-  void systemState(['--wait'], signal, 0).then(tell);
+  void ask(['--wait'], 0).then(tell);
+}
+
+/** Returns OpenRC's state in the words of systemd. */
+export function openrcState(directory = openrc): SystemState {
+  const level = readFileSync(`${directory}/softlevel`, 'utf8').trim();
+  if (level === 'sysinit' || level === 'boot' || existsSync(`${directory}/rc.starting`)) return { word: 'starting', failedUnits: [] };
+  const failedUnits = existsSync(`${directory}/failed`) ? unitsIn(readdirSync(`${directory}/failed`).join('\n')) : [];
+  return { word: failedUnits.length > 0 ? 'degraded' : 'running', failedUnits };
 }
 
 /** Returns the names of failed units, the first by name. */

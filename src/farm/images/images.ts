@@ -2,7 +2,7 @@
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
-import { atOnce, inSlices, type Steps } from '../../base/steps.ts';
+import { atOnce, inTurns, type Steps } from '../../base/steps.ts';
 import { plainPrograms, snapshotName, snapshotPath } from '../../image/agent-snapshot.ts';
 import { squashfsFile } from '../../image/built.ts';
 import { parseMtree } from '../../image/formats/mtree.ts';
@@ -12,6 +12,7 @@ import { type Grafted, grafting, type OverlayFile } from '../../tree/graft.ts';
 import { imageBase } from '../../tree/image-base.ts';
 import { imagesDirectory } from '../config/directory.ts';
 import { withOwners } from '../published/file-owners.ts';
+import { openrcFiles } from './openrc.ts';
 import { manifestOf, storedVersion } from './stored-images.ts';
 
 /** Name and version of an image in one text, `debian-13/4f2a90cc1b7e`: private trees record it, and nodes mount it. */
@@ -71,7 +72,7 @@ export class Images {
   /** Lays other overlays over the versions that are in use, while clients are answered with the present ones, and then takes them. */
   async prepareOverlay(overlay: readonly OverlayFile[]): Promise<void> {
     const grafted = new Map<ImageVersion, Grafted>();
-    for (const [version, image] of this.loaded) if (this.grafted.has(version)) grafted.set(version, await inSlices(this.grafting(image, overlay)));
+    for (const [version, image] of this.loaded) if (this.grafted.has(version)) grafted.set(version, await inTurns(this.grafting(image, overlay)));
     this.overlay = overlay;
     this.grafted = grafted;
   }
@@ -88,7 +89,7 @@ export class Images {
   }
 
   private *grafting(image: Base, files: readonly OverlayFile[]): Steps<Grafted> {
-    const overlay = withOwners(files, join(this.directory, image.version, 'root'));
+    const overlay = [...openrcFiles(image), ...withOwners(files, join(this.directory, image.version, 'root'))];
     const snapshot = this.snapshot(image.version, files);
     return yield* grafting(image, snapshot === undefined ? overlay : [...overlay, snapshot]);
   }

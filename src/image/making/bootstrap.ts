@@ -231,7 +231,7 @@ function keyringOf(recipe: Recipe): string {
   );
 }
 
-function hostSources(): string[] {
+export function hostSources(): string[] {
   const read = (path: string): string => {
     try {
       return readFileSync(path, 'utf8');

@@ -33,11 +33,12 @@ const needed: readonly (Lack & { readonly anyOf: readonly string[] })[] = [
 /** Returns the missing programs, the most important first. */
 export function lacking(files: RootFiles): readonly Lack[] {
   const leads = (path: string): boolean => fileAt(files, path) !== undefined;
+  const unstarted = leads('sbin/openrc-run') ? 'OpenRC starts the agent, and no units of overlays' : 'units of overlays, the agent among them, are not started';
   const first: readonly Lack[] = !leads(init)
     ? [{ clause: 'no /sbin/init: nodes that boot it stop at once, unless an overlay brings one', package: 'systemd-sysv' }]
     : systemd.some(leads)
       ? []
-      : [{ clause: 'an /sbin/init that is not systemd: units of overlays, the agent among them, are not started', package: 'systemd-sysv' }];
+      : [{ clause: `an /sbin/init that is not systemd: ${unstarted}`, package: 'systemd-sysv' }];
   return [...first, ...needed.filter(({ anyOf }) => !anyOf.some(leads)).map(({ clause, package: name }) => ({ clause, package: name }))];
 }
 

@@ -1,8 +1,9 @@
 // What the agent learns from systemctl: the state of the boot, and the units that have failed. A stand-in speaks for systemctl.
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { type SystemState, unitsIn, watchSystem } from '../../../src/agent/machine/system.ts';
+import { openrcState, type SystemState, unitsIn, watchSystem } from '../../../src/agent/machine/system.ts';
 import { top } from '../../reference/logged.ts';
 import { standIn } from '../../support/on-path.ts';
 
@@ -45,4 +46,17 @@ test('a degraded system is told with its failed units, which a running one is no
 test('the serial console may come as late as it likes', () => {
   const text = readFileSync(join(top, 'templates/root/etc/systemd/system/dev-ttyS0.device.d/farm.conf'), 'utf8');
   expect(text).toMatch(/^\[Unit\]\nJobRunningTimeoutSec=infinity$/m);
+});
+
+test.each([
+  ['boot', [], { word: 'starting', failedUnits: [] }],
+  ['default', ['rc.starting'], { word: 'starting', failedUnits: [] }],
+  ['default', ['failed'], { word: 'running', failedUnits: [] }],
+  ['default', ['failed/sshd'], { word: 'degraded', failedUnits: ['sshd'] }],
+])('OpenRC in runlevel %s with the marks %j is %j', (level, marks, state) => {
+  const directory = mkdtempSync(join(tmpdir(), 'farm-openrc-'));
+  writeFileSync(join(directory, 'softlevel'), level);
+  for (const mark of marks) mkdirSync(join(directory, mark), { recursive: true });
+  expect(openrcState(directory)).toEqual(state);
+  rmSync(directory, { recursive: true });
 });

@@ -1,0 +1,26 @@
+// Starts the agent in images that have OpenRC in place of systemd, as Alpine's do. Other images get no such files: systemctl would take them for SysV's.
+import { type Base, resolveBasePath } from '../../tree/base.ts';
+import type { OverlayFile } from '../../tree/graft.ts';
+
+const service = Buffer.from(`#!/sbin/openrc-run
+description="farm node agent"
+supervisor=supervise-daemon
+command=/usr/lib/farm/start
+command_args=service
+supervise_daemon_args="--nicelevel -20"
+respawn_delay=2
+respawn_max=0
+retry=TERM/20/KILL/5
+output_log=/var/log/farm-agent.log
+error_log=/var/log/farm-agent.log
+`);
+
+export function openrcFiles(image: Base): readonly OverlayFile[] {
+  if (resolveBasePath(image, 'etc/runlevels') === undefined) return [];
+  const path = 'etc/init.d/farm-agent';
+  const common = { mode: 0o755, uid: 0, gid: 0, origin: "farm's service for OpenRC" };
+  return [
+    { ...common, path, body: { kind: 'bytes', bytes: service }, size: service.length },
+    { ...common, path: 'etc/runlevels/default/farm-agent', body: { kind: 'symlink', target: `/${path}` }, size: 0 },
+  ];
+}
