@@ -1,6 +1,6 @@
 // The short runs of all benchmarks, which `npm test -- bench` makes, so that no benchmark breaks unseen.
 
-/** Each with its arguments. What is not here: bench/boot boots machines for six minutes, and bench/migration needs a built image with criu. */
+/** The benchmarks that need no built image, each with its arguments. */
 const benchmarks = [
   'dhcp/run.mjs',
   'nfs/run.mjs',
@@ -25,8 +25,11 @@ const secondsMax = 300;
 const alone = ['unshare', '--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const start = 'mkdir -p /run/netns && mount -t tmpfs tmpfs /run/netns && ip link set lo up && exec "$@"';
 
-/** @type {readonly { name: string, words: string[] }[]} */
-export const smokes = benchmarks.map((name) => ({
-  name: `bench/${name}`,
-  words: ['timeout', `${secondsMax}`, ...alone, 'sh', '-c', start, 'sh', 'node', ...`bench/${name}`.split(' '), '--smoke'],
-}));
+function smoke(/** @type {string} */ name, /** @type {number} */ seconds) {
+  return { name: `bench/${name}`, words: ['timeout', `${seconds}`, ...alone, 'sh', '-c', start, 'sh', 'node', ...`bench/${name}`.split(' '), '--smoke'] };
+}
+
+export const smokes = benchmarks.map((name) => smoke(name, secondsMax));
+
+/** The benchmarks that need the image of the boot tests, and run after those. */
+export const imageSmokes = ['boot/run.mjs', 'migration/run.mjs'].map((name) => smoke(name, 2 * secondsMax));

@@ -4,12 +4,18 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { smokes } from '../bench/smokes.mjs';
+import { imageSmokes, smokes } from '../bench/smokes.mjs';
 import { benchPackages, bootPackages, checkPackages, interopPackages, ready, releasedPackages, top } from './ready.mjs';
 import { note, readTimes, timesTable } from './test-times.mjs';
 
 /** The parts that can be asked for by name, with the Debian packages that each needs. */
-const parts = { unit: [], released: releasedPackages, bench: benchPackages, interop: interopPackages, boot: bootPackages };
+const parts = {
+  unit: [],
+  released: releasedPackages,
+  bench: benchPackages,
+  interop: interopPackages,
+  boot: [...bootPackages, ...benchPackages, 'isc-dhcp-relay'],
+};
 
 const named = process.argv.slice(2).filter((word) => !word.startsWith('-'));
 const wanted = named.length === 0 ? Object.keys(parts) : named;
@@ -51,6 +57,7 @@ if (wanted.includes('released')) await sideBySide('released', released);
 if (wanted.includes('bench')) await sideBySide('bench', smokes);
 if (wanted.includes('interop')) await vitest('interop');
 if (wanted.includes('boot')) await vitest('boot');
+if (wanted.includes('boot')) await sideBySide('bench', imageSmokes);
 
 /** Runs the tests of one project. @param {string} project @param {string[]} more */
 async function vitest(project, ...more) {

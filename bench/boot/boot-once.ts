@@ -21,6 +21,8 @@ export type StageSeconds = Readonly<Record<string, number>>;
 export interface Measured {
   readonly nodes: readonly { readonly node: string; readonly seconds: StageSeconds }[];
   readonly processorTime: ProcessorTime;
+  /** Megabytes that the servers sent to one machine: the payload of NFS, and all Ethernet frames. */
+  readonly megabytes: { readonly nfs: number; readonly all: number };
 }
 
 export interface Boot extends Measured {
@@ -52,14 +54,26 @@ export async function bootOnce(side: Side, farm: BenchFarm, count: number, direc
     const log = openBoot(nodes);
     await follow(lab, log, since, signal);
     const used = await processorTime(lab);
+    const megabytes = await sent(lab, farm.labNetwork.interface, count);
     await verify(side, lab, log.boots);
-    return { nodes: log.boots.map(({ node, boot }) => ({ node: node.name, seconds: secondsSince(since.get(node.name) ?? 0, boot.at) })), processorTime: used };
+    return {
+      nodes: log.boots.map(({ node, boot }) => ({ node: node.name, seconds: secondsSince(since.get(node.name) ?? 0, boot.at) })),
+      processorTime: used,
+      megabytes,
+    };
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;
     throw new FarmError(error.code, `${side.title}, ${count} at once: ${error.message}`, error.hint ?? `logs: ${directory}`, error);
   } finally {
     await lab.down();
   }
+}
+
+async function sent(lab: Lab, card: string, machines: number): Promise<Measured['megabytes']> {
+  const sockets = String(await lab.exec('ss', ['-Htni', 'sport = :2049']));
+  const nfs = [...sockets.matchAll(/bytes_acked:(\d+)/g)].reduce((sum, [, bytes]) => sum + Number(bytes), 0);
+  const [{ stats64 }] = JSON.parse(String(await lab.exec('ip', ['-json', '-stats', 'link', 'show', card])));
+  return { nfs: nfs / machines / 1e6, all: stats64.tx.bytes / machines / 1e6 };
 }
 
 function secondsSince(start: number, at: NodeBoot['at']): StageSeconds {

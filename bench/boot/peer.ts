@@ -92,6 +92,7 @@ function startCollector(): Promise<void> {
       const report = readReport(JSON.parse(Buffer.concat(chunks).toString()));
       if (report.id !== node.id || report.name !== node.name) status = 409;
       else if (stages.get(node.name) !== report.stage) log('info', 'node.stage', { node: node.name, stage: report.stage, detail: report.system });
+      if (report.takesJobs === true) log('info', 'node.takes-jobs', { node: node.name });
       stages.set(node.name, report.stage);
     } else status = 404;
     response.writeHead(status).end('noted\n');

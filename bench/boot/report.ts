@@ -25,6 +25,7 @@ interface Summary {
   readonly peer: string;
   readonly stages: readonly StageSummary[];
   readonly processorTime: { readonly ours: ProcessorTime; readonly peer: ProcessorTime };
+  readonly megabytes: readonly { readonly title: string; readonly ours: number; readonly peer: number }[];
 }
 
 interface Row {
@@ -52,7 +53,9 @@ export function summarise(boots: readonly Boot[], ours: Side, peers: readonly Si
         return { name: row.name, title: row.title, ours: own, peer: theirs, ratio: { median: own.median / theirs.median, max: own.max / theirs.max } };
       });
       const processorTime = { ours: meanTime(of(ours)), peer: meanTime(of(peer)) };
-      return { machines, runs: of(ours).length, ours: ours.title, peer: peer.title, stages: compared, processorTime };
+      const sent = (side: Side, part: keyof Boot['megabytes']) => figures(of(side).map((boot) => boot.megabytes[part])).median;
+      const megabytes = (['nfs', 'all'] as const).map((title) => ({ title, ours: sent(ours, title), peer: sent(peer, title) }));
+      return { megabytes, machines, runs: of(ours).length, ours: ours.title, peer: peer.title, stages: compared, processorTime };
     }),
   );
 }
@@ -80,7 +83,7 @@ const users: readonly (readonly [keyof ProcessorTime, string])[] = [
   ['others', 'all else on this computer'],
 ];
 
-function oneText({ machines, runs, ours, peer, stages: compared, processorTime }: Summary): string {
+function oneText({ machines, runs, ours, peer, stages: compared, processorTime, megabytes }: Summary): string {
   const head = `${machines} at once, ${runs} ${runs === 1 ? 'run' : 'runs'} a side, seconds from power-on (but the last line), median and slowest machine`;
   const cells = compared.map((row) => [
     row.title,
@@ -97,5 +100,6 @@ function oneText({ machines, runs, ours, peer, stages: compared, processorTime }
       return [title, own.toFixed(1), theirs.toFixed(1), (own / theirs).toFixed(2)];
     }),
   ];
-  return `${head}\n  ours: ${ours}\n  peer: ${peer}\n${table([titles, ...cells])}${table(times)}`;
+  const sent = [['MB SENT TO A MACHINE', 'OURS', 'PEER'], ...megabytes.map((row) => [row.title, row.ours.toFixed(1), row.peer.toFixed(1)])];
+  return `${head}\n  ours: ${ours}\n  peer: ${peer}\n${table([titles, ...cells])}${table(times)}${table(sent)}`;
 }

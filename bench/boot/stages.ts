@@ -3,7 +3,7 @@ import { FarmError } from '../../src/base/errors.ts';
 import type { MachineStage } from '../../src/lab/stages.ts';
 import type { BenchNode } from './sides.ts';
 
-type StageName = 'dhcp' | 'ack' | 'script' | 'kernel' | 'initramfs' | 'address' | 'root' | 'agent' | 'up';
+type StageName = 'dhcp' | 'ack' | 'script' | 'kernel' | 'initramfs' | 'address' | 'root' | 'agent' | 'up' | 'jobs';
 
 /** All stages, in order. `shown` is the name of the stage in the progress display of a lab. */
 export const stages: readonly { readonly name: StageName; readonly title: string; readonly shown: MachineStage['stage'] }[] = [
@@ -16,6 +16,7 @@ export const stages: readonly { readonly name: StageName; readonly title: string
   { name: 'root', title: 'root mounted', shown: 'root' },
   { name: 'agent', title: 'agent reports', shown: 'agent' },
   { name: 'up', title: 'up', shown: 'up' },
+  { name: 'jobs', title: 'takes jobs', shown: 'up' },
 ];
 
 /** The stages that a node reports itself, by the names in its reports. */
@@ -76,7 +77,7 @@ export function openBoot(nodes: readonly BenchNode[]): BootLog {
       if (stage === 'up') at.agent ??= at[stage];
     },
     get isComplete() {
-      return boots.every(({ boot }) => boot.at.up !== undefined);
+      return boots.every(({ boot }) => boot.at.up !== undefined && boot.at.jobs !== undefined);
     },
   };
 }
@@ -102,6 +103,8 @@ function stageOf({ event, path, file, status, aborted, stage }: LogEntry): Stage
       if (name === 'kernel' || name === 'initramfs') return name;
       return name.endsWith('.ipxe') ? 'script' : undefined;
     }
+    case 'node.takes-jobs':
+      return 'jobs';
     case 'node.stage':
       return reported[stage ?? ''];
     default:

@@ -193,6 +193,7 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
         ...{ server: settings.server, homeLost: config.homeLost, mfsCache: config.mfsCache },
         ...{ measures: own.measures, program: process.argv[1], refuse: count, log },
       });
+      reporter?.poke();
     } catch (error) {
       tellNoJobs(error);
       log('warn', 'link.absent', { reason: sentence(error), hint: error instanceof FarmError ? error.hint : undefined });
@@ -203,7 +204,16 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
     const table = membership?.table;
     if (table === undefined) throw new FarmError('agent.apart', 'this node is in no cluster');
     const { word, failedUnits } = system;
-    const self = { name: settings.name, id, stage, system: word, failedUnits, cpus: sampler.cpus(), version: agentVersion };
+    const self = {
+      name: settings.name,
+      id,
+      stage,
+      system: word,
+      failedUnits,
+      takesJobs: peers?.migration !== undefined,
+      cpus: sampler.cpus(),
+      version: agentVersion,
+    };
     return composeReport(self, own.measures(), table);
   }
 

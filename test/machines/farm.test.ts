@@ -42,6 +42,11 @@ describe('two diskless machines with 512 MB each', () => {
     for (const { reached } of nodes) expect(Object.keys(reached ?? {})).toEqual(['dhcp', 'menu', 'kernel', 'root', 'agent', 'up']);
   });
 
+  it('say when they take jobs', async () => {
+    await until(directory, ['n1', 'n2'], ({ agent }) => agent?.takesJobs === true, 120);
+    expect(farm(directory, 'status')).not.toContain('nojobs');
+  });
+
   it('have an agent that says when it is a member', async () => {
     const [began = 0, started = 0] = (
       await onConsole(

@@ -49,10 +49,10 @@ function statusText(status: FarmStatus, now: number): string {
 }
 
 /** Returns a node's load, where 1 is a standard processor, its free and total memory, and the flags that its administrator has set. */
-function load({ stage, cluster }: NodeStatus): readonly [string, string, string] {
+function load({ stage, cluster, agent }: NodeStatus): readonly [string, string, string] {
   if (cluster === undefined || cluster.state !== 'alive' || stage === 'off' || stage === 'silent') return ['-', '-', '-'];
   const { measures, flags } = cluster.facts;
-  const words = flagNames.filter((name) => flags[name]).join(',');
+  const words = [...flagNames.filter((name) => flags[name]), ...(agent?.takesJobs === false ? ['nojobs'] : [])].join(',');
   if (measures === undefined) return ['-', '-', words];
   const { usable, total } = measures.memory;
   return [(measures.load / 100).toFixed(2), `${Math.round(usable / mebibyte)}/${Math.round(total / mebibyte)}`, words === '' ? '-' : words];

@@ -1,5 +1,5 @@
 // The report of a node's agent to the server: JSON in the body of POST /agent/report.
-import { amount, type Fields, fields, list, oneOf, perhaps, present, whole, word } from '../../base/fields.ts';
+import { amount, type Fields, fields, flag, list, oneOf, perhaps, present, whole, word } from '../../base/fields.ts';
 import type { Facts } from '../entry.ts';
 import { nodeIdMax } from '../map/map.ts';
 import { type MemberState, memberStates } from '../members.ts';
@@ -66,6 +66,8 @@ export interface AgentReport {
   readonly system: string;
   /** Names of failed units, at most 16. Agents of older images do not tell them. */
   readonly failedUnits?: readonly string[];
+  /** True once the agent has started all that jobs need. Older agents do not tell it. */
+  readonly takesJobs?: boolean;
   /** Seconds since the kernel started. */
   readonly uptime: number;
   /** The other nodes of the map: how many are in each state. */
@@ -99,7 +101,7 @@ export function readReport(value: unknown): AgentReport {
     members: list(from, 'members', reportedMembersMax, readMember),
     seen: list(from, 'seen', seenMax, readSeen),
     version: word(from, 'version', versionForm),
-    ...present({ failedUnits: perhaps(from, 'failedUnits', readUnits) }),
+    ...present({ failedUnits: perhaps(from, 'failedUnits', readUnits), takesJobs: perhaps(from, 'takesJobs', flag) }),
   };
 }
 

@@ -51,6 +51,7 @@ function readAgent(node: Fields, name: string): AgentSummary {
     memory: { total: amount(memory, 'total'), available: amount(memory, 'available') },
     ...{ uptime: amount(from, 'uptime'), system: text(from, 'system'), version: text(from, 'version') },
     counts: { unknown: count('unknown'), alive: count('alive'), suspect: count('suspect'), dead: count('dead'), left: count('left') },
+    ...present({ takesJobs: perhaps(from, 'takesJobs', flag) }),
     ...present({ failedUnits: perhaps(from, 'failedUnits', (all, units) => texts(all, units, Number.POSITIVE_INFINITY)) }),
   };
 }

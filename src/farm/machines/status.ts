@@ -9,7 +9,8 @@ import type { ClusterWord } from './cluster-view.ts';
 import { isSilent, type SeenMachine } from './observed.ts';
 
 /** The part of an agent's report that the status shows. */
-export interface AgentSummary extends Pick<AgentReport, 'id' | 'load' | 'cpus' | 'memory' | 'uptime' | 'system' | 'failedUnits' | 'version' | 'counts'> {
+export interface AgentSummary
+  extends Pick<AgentReport, 'id' | 'load' | 'cpus' | 'memory' | 'uptime' | 'system' | 'failedUnits' | 'takesJobs' | 'version' | 'counts'> {
   readonly hostname: string;
 }
 
@@ -108,6 +109,6 @@ function machinesOf(farm: Farm, machines: readonly SeenMachine[]): (node: Node) 
 
 function summary(report: AgentReport | undefined): AgentSummary | undefined {
   if (report === undefined) return undefined;
-  const { name: hostname, id, load, cpus, memory, uptime, system, failedUnits, version, counts } = report;
-  return { hostname, id, load, cpus, memory, uptime, system, ...present({ failedUnits }), version, counts };
+  const { name: hostname, id, load, cpus, memory, uptime, system, failedUnits, takesJobs, version, counts } = report;
+  return { hostname, id, load, cpus, memory, uptime, system, ...present({ failedUnits, takesJobs }), version, counts };
 }
