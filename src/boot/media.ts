@@ -1,6 +1,7 @@
-// Writes the texts on a boot medium, which starts machines whose firmware cannot boot from the network: an iPXE script, and a SYSLINUX menu for a BIOS.
+// Writes the texts on a boot medium, which starts machines whose firmware cannot boot from the network: scripts and menus.
 import type { Ipv4 } from '../base/addresses.ts';
-import { httpBase } from './plan.ts';
+import { grubWord } from './menus.ts';
+import { type BootPlan, consoleArgs, httpBase, serverArg } from './plan.ts';
 
 /** Files on a medium. ISOLINUX reads short names on any disc. */
 export const mediaFiles = { ipxe: 'ipxe.krn', script: 'farm.ipx', menu: 'syslinux.cfg' } as const;
@@ -26,4 +27,24 @@ goto again
 /** Returns the menu with which SYSLINUX and ISOLINUX start iPXE at once, with the script as its initrd. */
 export function mediaMenu(): string {
   return `DEFAULT farm\nLABEL farm\n  LINUX /${mediaFiles.ipxe}\n  INITRD /${mediaFiles.script}\n`;
+}
+
+/** A medium that has the whole image. */
+export interface WholeMedium extends Pick<BootPlan, 'server' | 'httpPort' | 'kernelArgs'> {
+  /** Name and version of the image: `debian-13/4f2a90cc1b7e`. */
+  readonly version: string;
+  readonly root: { readonly sha256: string; readonly bytes: number };
+}
+
+/** Returns the name by which GRUB and the initramfs find the root on such a medium, and its menus for a BIOS and for UEFI. */
+export function wholeMediumTexts(medium: WholeMedium): { readonly rootName: string; readonly syslinux: string; readonly grub: string } {
+  const { version, root, kernelArgs } = medium;
+  const rootName = `${root.sha256}.squashfs`;
+  const rootArg = `farm.root=ram:medium,sha256=${root.sha256},bytes=${root.bytes},overlay=/boot/medium/${version}/overlay.tar`;
+  const args = [serverArg(medium), rootArg, ...consoleArgs, ...kernelArgs];
+  return {
+    rootName,
+    syslinux: `DEFAULT farm\nLABEL farm\n  LINUX /kernel\n  INITRD /initrd\n  APPEND ${args.join(' ')}\n`,
+    grub: `search --no-floppy --set=root --file /${rootName}\nlinux /kernel ${args.map(grubWord).join(' ')}\ninitrd /initrd\nboot\n`,
+  };
 }

@@ -49,6 +49,6 @@ export function renderMenu(menu: TextMenu, templates: MenuTemplates, farmName: s
 }
 
 /** Puts a word in single quotes if GRUB's shell would interpret anything in it (GRUB manual, "Quoting"). */
-function grubWord(word: string): string {
+export function grubWord(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

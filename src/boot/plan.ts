@@ -114,16 +114,20 @@ function actionArgs({ action, node }: BootPlan): readonly string[] {
   return action === 'reinstall' ? ['farm.action=reinstall', `farm.script=/boot/${node}/reinstall`] : [];
 }
 
+export const consoleArgs: readonly string[] = ['console=ttyS0,115200', 'console=tty0'];
+
+export function serverArg({ server, httpPort }: Pick<BootPlan, 'server' | 'httpPort'>): string {
+  return `farm.server=${server}${httpPort === 80 ? '' : `:${httpPort}`}`;
+}
+
 /** Returns the words of the kernel command line: those that images/initramfs/init reads, then the consoles, then the profile's, which win. */
 export function kernelArguments(plan: BootPlan): readonly string[] {
-  const server = plan.httpPort === 80 ? plan.server : `${plan.server}:${plan.httpPort}`;
   return [
     ...(plan.mac === undefined ? [] : [`BOOTIF=01-${plan.mac.replaceAll(':', '-')}`]),
-    `farm.server=${server}`,
+    serverArg(plan),
     ...rootArgs(plan),
     ...actionArgs(plan),
-    'console=ttyS0,115200',
-    'console=tty0',
+    ...consoleArgs,
     ...plan.kernelArgs,
   ];
 }

@@ -231,3 +231,8 @@ function uuidOf(value: Buffer | undefined): string | undefined {
   if (hex === noUuid || hex === erasedUuid) return undefined;
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
 }
+
+/** Returns true for farm's initramfs on a medium that has the whole image. Its request begins a boot, as that of a ROM does. */
+export function startsFromMedium({ vendorClass }: Pick<BootClient, 'vendorClass'>): boolean {
+  return vendorClass === 'farm-medium';
+}

@@ -12,7 +12,7 @@ export interface AsideTasks {
 
 export type AsideOutcome<Result> =
   | { readonly kind: 'done'; readonly result: Result }
-  | ({ readonly kind: 'refused' } & Pick<FarmError, 'code' | 'message' | 'hint'>);
+  | { readonly kind: 'refused'; readonly error: Pick<FarmError, 'code' | 'message' | 'hint'> };
 
 async function outcome(): Promise<AsideOutcome<unknown>> {
   const { name, input } = deserialize(workerData);
@@ -21,7 +21,7 @@ async function outcome(): Promise<AsideOutcome<unknown>> {
     return { kind: 'done', result: task(input) };
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;
-    return { kind: 'refused', code: error.code, message: error.message, hint: error.hint };
+    return { kind: 'refused', error: { code: error.code, message: error.message, hint: error.hint } };
   }
 }
 

@@ -10,6 +10,7 @@ export async function aside<Name extends keyof AsideTasks>(name: Name, input: Pa
   const thread = new Worker(new URL('../farm/aside-thread.js', import.meta.url), { workerData: serialize({ name, input }) });
   const [bytes] = await once(thread, 'message');
   const outcome: AsideOutcome<ReturnType<AsideTasks[Name]>> = deserialize(bytes);
-  if (outcome.kind === 'refused') throw new FarmError(outcome.code, outcome.message, outcome.hint);
-  return outcome.result;
+  if (outcome.kind === 'done') return outcome.result;
+  const { error } = outcome;
+  throw new FarmError(error.code, error.message, error.hint);
 }

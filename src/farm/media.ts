@@ -1,12 +1,12 @@
-// Makes boot media with iPXE for machines whose firmware cannot boot from the network: a floppy for a BIOS, and one image for CDs and USB sticks.
-// The programs and loaders are Debian's; the UEFI iPXE is that of the farm's images.
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+// Makes boot media for machines whose firmware cannot boot from the network: a floppy for a BIOS, and one image for CDs and USB sticks.
+// The programs and loaders are Debian's; those for UEFI come from the farm's images.
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
-import { mediaFiles, mediaMenu, mediaScript } from '../boot/media.ts';
+import { mediaFiles, mediaMenu, mediaScript, wholeMediumTexts } from '../boot/media.ts';
 import { imagesDirectory } from './config/directory.ts';
-import type { Farm, Network } from './config/farm.ts';
+import type { Farm, Network, Profile } from './config/farm.ts';
 import { Images } from './images/images.ts';
 
 export const mediaKinds = ['usb', 'iso', 'floppy'] as const;
@@ -30,11 +30,21 @@ const parts: Readonly<Record<MediaKind, readonly (keyof typeof installed)[]>> = 
   iso: ['ipxe', 'isolinux', 'isohybrid', 'ldlinux', 'mtools', 'xorriso'],
 };
 
+/** The contents of files by their paths on a medium: a text, or a file of the server. */
+type MediumFiles = Readonly<Record<string, string | { readonly from: string }>>;
+
+/** The files of a CD or stick: those of the disc, which a BIOS starts from, and those of the file system that UEFI starts from. */
+interface Disc {
+  readonly disc: MediumFiles;
+  readonly uefi: MediumFiles;
+}
+
 /**
- * Writes the image of a medium to `path`, with the server's address in `network` on it. Throws `media.programs` if packages are missing, and `media.loader` if no
- * image of the farm has an iPXE for UEFI that reads a script beside it.
+ * Writes the image of a medium to `path`, with the server's address in `network` on it; with `whole`, the image of that profile in place of iPXE.
+ * Throws `media.programs` if packages are missing, and `media.loader` or `media.image` if the farm has no image that will do.
  */
-export async function makeMedium(kind: MediaKind, farm: Farm, network: Network, path: string): Promise<void> {
+export async function makeMedium(kind: MediaKind, farm: Farm, network: Network, path: string, whole?: Profile): Promise<void> {
+  if (kind === 'floppy' && whole !== undefined) throw new FarmError('usage', 'a floppy has no room for an image', 'farm media iso --all, or usb');
   const missing = parts[kind].filter((part) => !existsSync(installed[part][0])).map((part) => installed[part][1]);
   if (missing.length > 0)
     throw new FarmError('media.programs', `a boot medium is made with Debian's ${missing.join(', ')}`, `apt-get install ${[...new Set(missing)].join(' ')}`);
@@ -42,7 +52,8 @@ export async function makeMedium(kind: MediaKind, farm: Farm, network: Network, 
   const work = mkdtempSync(join(dirname(target), `.${basename(target)}-`));
   try {
     const script = mediaScript(farm.name, network.server, farm.httpPort);
-    const made = kind === 'floppy' ? await makeFloppy(work, script) : await makeDisc(work, script, uefiLoader(farm));
+    const disc = () => (whole === undefined ? loaderDisc(farm, script) : wholeDisc(farm, network, whole));
+    const made = kind === 'floppy' ? await makeFloppy(work, script) : await makeDisc(work, await disc());
     renameSync(made, target);
   } finally {
     rmSync(work, { recursive: true });
@@ -52,41 +63,80 @@ export async function makeMedium(kind: MediaKind, farm: Farm, network: Network, 
 async function makeFloppy(work: string, script: string): Promise<string> {
   const image = join(work, 'floppy.img');
   await run('mformat', ['-C', '-f', '1440', '-i', image, '::']);
-  writeBiosFiles(work, script);
+  writeFiles(work, biosLoader(script));
   await run('mcopy', ['-i', image, ...Object.values(mediaFiles).map((name) => join(work, name)), '::']);
   await run('syslinux', ['--install', image]);
   return image;
 }
 
 /** Makes an image that starts by BIOS and UEFI, as a disc and as a disk. */
-async function makeDisc(work: string, script: string, loader: string): Promise<string> {
+async function makeDisc(work: string, files: Disc): Promise<string> {
   const tree = join(work, 'tree');
-  mkdirSync(join(tree, 'isolinux'), { recursive: true });
-  writeBiosFiles(tree, script);
-  copyFileSync(installed.isolinux[0], join(tree, 'isolinux', 'isolinux.bin'));
-  copyFileSync(installed.ldlinux[0], join(tree, 'isolinux', 'ldlinux.c32'));
-  await makeUefiPartition(join(tree, 'efi.img'), work, script, loader);
+  writeFiles(tree, { ...files.disc, 'isolinux/isolinux.bin': { from: installed.isolinux[0] }, 'isolinux/ldlinux.c32': { from: installed.ldlinux[0] } });
+  const partition = join(tree, 'efi.img');
+  const contents = join(work, 'uefi');
+  const mebibytes = Math.ceil(writeFiles(contents, files.uefi) / 2 ** 20) + 1;
+  await run('mformat', ['-C', '-t', String(mebibytes), '-h', '64', '-s', '32', '-i', partition, '::']);
+  await run('mcopy', ['-s', '-i', partition, ...readdirSync(contents).map((name) => join(contents, name)), '::']);
   const image = join(work, 'disc.iso');
   const bios = ['-b', 'isolinux/isolinux.bin', '-c', 'isolinux/boot.cat', '-no-emul-boot', '-boot-load-size', '4', '-boot-info-table'];
   const uefi = ['-eltorito-alt-boot', '-e', 'efi.img', '-no-emul-boot', '-isohybrid-gpt-basdat'];
-  await run('xorriso', ['-as', 'mkisofs', '-o', image, '-V', 'FARM', '-isohybrid-mbr', installed.isohybrid[0], ...bios, ...uefi, tree]);
+  await run('xorriso', [
+    '-as',
+    'mkisofs',
+    '-r',
+    '-iso-level',
+    '3',
+    '-o',
+    image,
+    '-V',
+    'FARM',
+    '-isohybrid-mbr',
+    installed.isohybrid[0],
+    ...bios,
+    ...uefi,
+    tree,
+  ]);
   return image;
 }
 
-function writeBiosFiles(directory: string, script: string): void {
-  copyFileSync(installed.ipxe[0], join(directory, mediaFiles.ipxe));
-  writeFileSync(join(directory, mediaFiles.script), script);
-  writeFileSync(join(directory, mediaFiles.menu), mediaMenu());
+/** Writes files below a directory, and returns the number of their bytes. */
+function writeFiles(directory: string, files: MediumFiles): number {
+  let bytes = 0;
+  for (const [name, content] of Object.entries(files)) {
+    const path = join(directory, name);
+    mkdirSync(dirname(path), { recursive: true });
+    if (typeof content === 'string') writeFileSync(path, content);
+    else copyFileSync(content.from, path);
+    bytes += statSync(path).size;
+  }
+  return bytes;
 }
 
-/** Makes the file system that UEFI boots from: iPXE, and the script that it looks for beside itself. */
-async function makeUefiPartition(image: string, work: string, script: string, loader: string): Promise<void> {
-  const autoexec = join(work, 'autoexec.ipxe');
-  writeFileSync(autoexec, script);
-  await run('mformat', ['-C', '-f', '2880', '-i', image, '::']);
-  await run('mmd', ['-i', image, '::/EFI', '::/EFI/BOOT']);
-  await run('mcopy', ['-i', image, loader, '::/EFI/BOOT/BOOTX64.EFI']);
-  await run('mcopy', ['-i', image, autoexec, '::/autoexec.ipxe']);
+function biosLoader(script: string): MediumFiles {
+  return { [mediaFiles.ipxe]: { from: installed.ipxe[0] }, [mediaFiles.script]: script, [mediaFiles.menu]: mediaMenu() };
+}
+
+function loaderDisc(farm: Farm, script: string): Disc {
+  return { disc: biosLoader(script), uefi: { 'EFI/BOOT/BOOTX64.EFI': { from: uefiLoader(farm) }, 'autoexec.ipxe': script } };
+}
+
+async function wholeDisc({ directory, httpPort }: Farm, { server }: Network, { image, kernelArgs }: Profile): Promise<Disc> {
+  const images = new Images(directory, []);
+  const version = images.current(image);
+  const root = version === undefined ? undefined : images.packedRoot(version);
+  if (version === undefined || root === undefined)
+    throw new FarmError('media.image', `image ${image} is not built, or has no root in one file`, `farm image build ${image}`);
+  const part = (name: string) => ({ from: join(imagesDirectory(directory), version, name) });
+  const initramfs = await run('zstd', ['--decompress', '--stdout', '--quiet', '--', part('initramfs').from]);
+  if (!['ram:medium', '/isofs.ko'].every((text) => initramfs.includes(text)))
+    throw new FarmError('media.image', `image ${version} cannot read a CD or stick`, `with disk among the modules of its recipe: farm image build ${image}`);
+  const { rootName, syslinux, grub } = wholeMediumTexts({ server, httpPort, kernelArgs, version, root });
+  // GRUB looks for its menu on the disc if that is a CD, and beside itself on a stick.
+  return {
+    disc: { kernel: part('kernel'), initrd: part('initramfs'), [rootName]: part(root.file), [mediaFiles.menu]: syslinux, 'grub/grub.cfg': grub },
+    uefi: { 'EFI/BOOT/BOOTX64.EFI': part('loaders/shimx64.efi'), 'EFI/BOOT/grubx64.efi': part('loaders/grubx64.efi'), 'grub/grub.cfg': grub },
+  };
 }
 
 /** Returns the path of an iPXE for UEFI, from an image of the farm. Builds before 2021 read no script. */

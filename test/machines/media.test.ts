@@ -7,11 +7,11 @@ import { expect, test } from 'vitest';
 import { parseFarm } from '../../src/farm/config/config.ts';
 import { type MediaKind, makeMedium } from '../../src/farm/media.ts';
 import { makeFarm } from '../support/farm-under-test.ts';
+import { uefi } from '../support/spare-machine.ts';
 
 const directory = makeFarm('media-test');
 const farm = parseFarm('name: lab\nnetworks: { main: { interface: eth1, address: 10.0.2.100/24 } }\n', directory);
 const [network] = farm.networks;
-const uefi = ['-bios', '/usr/share/ovmf/OVMF.fd'];
 
 /** Returns the path of the first HTTP request of a machine whose network has nothing but DHCP and the farm's server. */
 async function firstRequest(args: readonly string[]): Promise<string> {

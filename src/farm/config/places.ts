@@ -1,5 +1,7 @@
 // Answers the DHCP server's question whose machine asks: a node of farm.yaml, a client for a dynamic address, or nobody.
+
 import type { Ipv4, Mac } from '../../base/addresses.ts';
+import { startsFromMedium } from '../../dhcp/pxe.ts';
 import type { DhcpAsker, DhcpHost, Placement, Pool } from '../../dhcp/questions.ts';
 import type { Cards } from './cards.ts';
 import { type Farm, type FarmOption, type Network, type Node, reserved } from './farm.ts';
@@ -75,7 +77,8 @@ const initramfsClass = 'farm-initramfs';
  * A ROM, a loader and the initramfs get the address on any card: no root hangs on it while they ask.
  */
 function cardWithAddress(node: Node, { mac, client }: DhcpAsker, cardInUse: CardInUse): Mac | undefined {
-  if (node.otherMacs === undefined || mac === undefined || client.loader !== 'none' || client.bootp || client.vendorClass === initramfsClass) return undefined;
+  const boots = client.loader !== 'none' || client.bootp || client.vendorClass === initramfsClass || startsFromMedium(client);
+  if (node.otherMacs === undefined || mac === undefined || boots) return undefined;
   const card = cardInUse(node);
   return card === mac ? undefined : card;
 }

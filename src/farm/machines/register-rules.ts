@@ -1,6 +1,8 @@
 // Rules for `unknown: register`: which machines become nodes, up to a limit and within a window of time. Pure.
+
 import type { Mac } from '../../base/addresses.ts';
 import type { BootClient } from '../../dhcp/pxe.ts';
+import { startsFromMedium } from '../../dhcp/pxe.ts';
 
 /** One `unknown: register` of farm.yaml, of the farm or of a network. */
 export interface RegisterPolicy {
@@ -116,7 +118,8 @@ function see(registration: Registration, { mac, network, scope, client }: Regist
   const waiting = registration.newcomers.get(mac);
   if (waiting !== undefined) return { registration, verdict: { kind: 'waiting', newcomer: waiting } };
   // A BOOTP client does not tell what it is: it may be a boot ROM.
-  if (client.loader === 'none' && !client.bootp) return no('an operating system asks: only machines that boot from the network are registered');
+  if (client.loader === 'none' && !client.bootp && !startsFromMedium(client))
+    return no('an operating system asks: only machines that boot from the network are registered');
   if (registration.pause > 0) return no('adding a machine failed a moment ago; it is tried again');
   const window = registration.windows.get(scope);
   if (window === undefined) return no('nothing is registered here');

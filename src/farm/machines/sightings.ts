@@ -1,4 +1,5 @@
 // Notes how far each machine's boot is, from its DHCP messages, fetched files, mounts and reports.
+
 import type { Ipv4, Mac } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
 import { sentence, WireError } from '../../base/errors.ts';
@@ -10,6 +11,7 @@ import { orderKey } from '../../cluster/key.ts';
 import { decodeResults } from '../../cluster/server-messages/orders.ts';
 import { type AgentReport, readReport } from '../../cluster/server-messages/report.ts';
 import type { DhcpExchange } from '../../dhcp/exchange.ts';
+import { startsFromMedium } from '../../dhcp/pxe.ts';
 import type { NfsEvent } from '../../nfs/exports.ts';
 import type { Node } from '../config/farm.ts';
 import type { LiveFarm } from '../published/live.ts';
@@ -65,15 +67,17 @@ export class Sightings {
   /** Notes a DHCP message. Returns `boots: true` if it is the first message of a boot. */
   asked({ mac, host, client, event }: DhcpExchange): { readonly boots: boolean } {
     if (mac === undefined) return { boots: false };
+    const isFromMedium = startsFromMedium(client);
+    const system = isFromMedium ? 'boot medium' : operatingSystem;
     // Boot ROMs and loaders alone tell their firmware.
-    const detail = client.loader === 'none' ? (client.bootp ? 'BOOTP' : operatingSystem) : `${client.firmware} ${client.loader}`;
+    const detail = client.loader === 'none' ? (client.bootp ? 'BOOTP' : system) : `${client.firmware} ${client.loader}`;
     if (host?.name === undefined) {
       // The operating system of a node asks on a card that has not the node's address.
       if (this.live.published.byMac.get(mac)?.otherMacs !== undefined) return { boots: false };
       if (event === 'dhcp.ignore' || host !== undefined) this.note(mac, 'seen', host?.address, detail);
       return { boots: false };
     }
-    const boots = beginsBoot(client.loader, this.observatory.get(mac), this.clock.now());
+    const boots = isFromMedium || beginsBoot(client.loader, this.observatory.get(mac), this.clock.now());
     if (!withoutAddress.has(event)) this.cards.note(host.address, mac);
     if (boots) this.note(mac, 'dhcp', host.address, detail);
     return { boots };
@@ -129,10 +133,12 @@ export class Sightings {
       };
     }
     const before = this.machineOf(node)?.stage;
+    const tookJobs = this.reports.get(node.name)?.takesJobs === true;
     this.reports.set(node.name, report);
     this.cluster.take(report.seen, this.clock.now());
     this.reached(address, report.stage, systemText(report));
     if (before !== report.stage) this.log('info', 'node.stage', { node: node.name, stage: report.stage, detail: report.system });
+    if (report.takesJobs === true && !tookJobs) this.log('info', 'node.takes-jobs', { node: node.name });
     return { kind: 'text', text: this.orders.body(node.id, report.incarnation) ?? 'noted\n' };
   }
 

@@ -78,7 +78,9 @@ export class LiveFarm {
   /** Throws the first fault of the overlays, for commands that must have all files. */
   refuseFaults(): void {
     const [fault] = this.presentFaults();
-    if (fault !== undefined) throw new FarmError(fault.cause.code, fault.cause.message, fault.hint);
+    if (fault === undefined) return;
+    const { cause: error, hint } = fault;
+    throw new FarmError(error.code, error.message, hint);
   }
 
   /** Looks for the owners of files anew, because images change without a change of the overlays. */

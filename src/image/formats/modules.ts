@@ -35,10 +35,25 @@ export const moduleClasses = {
   nfs: { directories: [], optional: [], required: ['nfs', 'nfsv3', 'sunrpc'] },
   overlay: { directories: [], optional: [], required: ['overlay'] },
   squashfs: { directories: [], optional: [], required: ['squashfs', 'loop'] },
-  /** Disks of PCs and of virtual machines, and their file systems, for the program that `farm boot NODE reinstall` runs. */
+  /** Disks of PCs and of virtual machines, and their file systems, for the program that `farm boot NODE reinstall` runs; and boot media. */
   disk: {
     directories: [],
-    optional: ['ahci', 'ata_piix', 'nvme', 'sd_mod', 'virtio_blk', 'virtio_scsi', 'usb_storage', 'ext4', 'vfat', 'nls_ascii', 'nls_cp437'],
+    optional: [
+      'ahci',
+      'ata_piix',
+      'nvme',
+      'sd_mod',
+      'virtio_blk',
+      'virtio_scsi',
+      'usb_storage',
+      'ext4',
+      'vfat',
+      'nls_ascii',
+      'nls_cp437',
+      'sr_mod',
+      'uas',
+      'isofs',
+    ],
     required: [],
   },
 } as const satisfies Record<string, ModuleClass>;

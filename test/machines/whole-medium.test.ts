@@ -1,0 +1,56 @@
+// PCs join the cluster from a CD and a stick that have the whole image. They boot as real ones do, with all that a lab leaves out.
+import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { mac } from '../../src/base/addresses.ts';
+import { fetchStatus } from '../../src/cli/farm-status.ts';
+import type { Lab } from '../../src/lab/lab.ts';
+import { farm, labOf, makeFarm, onConsole, until } from '../support/farm-under-test.ts';
+import { uefi, withMachine } from '../support/spare-machine.ts';
+
+const cards = { cd: mac('52:54:00:cd:00:01'), stick: mac('52:54:00:cd:00:02'), efi: mac('52:54:00:cd:00:03') };
+const patience = { timeout: 400_000, interval: 2000 };
+let directory: string;
+let medium: string;
+let lab: Lab;
+
+beforeAll(async () => {
+  directory = makeFarm('whole-medium-test');
+  const config = join(directory, 'farm.yaml');
+  const emulated = '    kernel_args: no_timer_check cryptomgr.notests mitigations=off quiet\n';
+  writeFileSync(config, readFileSync(config, 'utf8').replace('    console_login:', `${emulated}    console_login:`));
+  medium = farm(directory, 'media', 'iso', '--all', join(directory, 'all.iso')).trim();
+  lab = await labOf(directory, { machines: Object.entries(cards).map(([name, card]) => ({ name, mac: card, firmware: 'bios' })), powerOn: false });
+});
+afterAll(() => lab?.down());
+
+const asksAsStranger = (card: string) =>
+  expect.poll(async () => (await fetchStatus(directory)).unknown.find((each) => each.mac === card)?.detail, patience).toBe('boot medium');
+
+it('the medium has loaders and the image, and nothing of a node', () => {
+  const files = execFileSync('xorriso', ['-indev', medium, '-find', '/', '-type', 'f'], { encoding: 'utf8', stdio: 'pipe' });
+  const names = files.replace(/[0-9a-f]{64}/, 'root').match(/[\w.]+(?=')/g);
+  expect(names?.sort()).toEqual(['efi.img', 'grub.cfg', 'initrd', 'isolinux.bin', 'kernel', 'ldlinux.c32', 'root.squashfs', 'syslinux.cfg']);
+});
+
+it.concurrent('a BIOS starts from the CD; the PC waits until it is let in, joins the cluster, and sets its wrong clock by the server', () =>
+  withMachine(lab, { name: 'cd', mac: cards.cd, qemu: ['-cdrom', medium, '-rtc', 'base=2003-01-01'] }, async () => {
+    await asksAsStranger(cards.cd);
+    farm(directory, 'add-node', cards.cd, '--name', 'cd');
+    await until(directory, ['cd'], ({ stage, agent }) => stage === 'up' && agent?.hostname === 'cd', 400);
+    expect(readFileSync(lab.serveLog, 'utf8')).not.toMatch(/tftp\.|\/images\//);
+    await expect.poll(() => onConsole(lab, 'cd', 'ls /run/systemd/timesync 2>&1; true'), patience).toBe('synchronized');
+    expect(Math.abs(Number(await onConsole(lab, 'cd', 'date +%s')) - Date.now() / 1000)).toBeLessThan(60);
+    await expect.poll(() => onConsole(lab, 'cd', 'systemctl is-active systemd-udevd systemd-logind; true'), patience).toBe('active\nactive');
+    expect(await onConsole(lab, 'cd', 'systemctl --failed --no-legend --plain')).toBe('');
+  }));
+
+it.concurrent('UEFI starts from the same image as a stick, and as a CD', async () => {
+  farm(directory, 'add-node', cards.stick, '--name', 'stick');
+  const stick = ['-device', 'qemu-xhci', '-drive', `file=${medium},if=none,id=s,format=raw,readonly=on`, '-device', 'usb-storage,drive=s,bootindex=0'];
+  await withMachine(lab, { name: 'stick', mac: cards.stick, qemu: [...uefi, ...stick] }, async () => {
+    await until(directory, ['stick'], ({ reached }) => reached?.root !== undefined, 400);
+  });
+  await withMachine(lab, { name: 'efi', mac: cards.efi, qemu: [...uefi, '-cdrom', medium] }, () => asksAsStranger(cards.efi));
+});

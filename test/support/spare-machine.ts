@@ -1,0 +1,34 @@
+// Puts a PC into a running lab that the lab's own machines cannot be: one with a drive, or in another network.
+import { rmSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import type { Lab } from '../../src/lab/lab.ts';
+
+export const uefi: readonly string[] = ['-machine', 'q35', '-bios', '/usr/share/ovmf/OVMF.fd'];
+
+export interface SpareMachine {
+  /** The name under which the lab has the machine's console. */
+  readonly name: string;
+  readonly mac: string;
+  readonly bridge?: string;
+  readonly qemu: readonly string[];
+}
+
+/** Switches the machine on for the time of `use`. Its card has no boot ROM. An error of `use` gets the end of the console. */
+export async function withMachine(lab: Lab, { name, mac, bridge = 'farm0', qemu }: SpareMachine, use: () => Promise<void>): Promise<void> {
+  const log = lab.consoleLog(name);
+  const tap = `tap-${name}`;
+  rmSync(log, { force: true });
+  await lab.exec('sh', ['-c', `ip tuntap add dev ${tap} mode tap && ip link set ${tap} master ${bridge} up`]);
+  await lab.exec('qemu-system-x86_64', [
+    ...['-daemonize', '-pidfile', `${log}.pid`, '-m', '512', '-cpu', 'max,erms=off,fsrm=off', '-display', 'none', '-nodefaults', '-vga', 'std'],
+    ...['-netdev', `tap,id=n,ifname=${tap},script=no,downscript=no`, '-device', `virtio-net-pci,netdev=n,mac=${mac},romfile=`],
+    ...['-chardev', `socket,id=c,path=${lab.consoleSocket(name)},server=on,wait=off,logfile=${log}`, '-serial', 'chardev:c', ...qemu],
+  ]);
+  try {
+    await use();
+  } catch (error) {
+    throw new Error(`${error}\n${(await readFile(log, 'utf8')).slice(-2000)}`, { cause: error });
+  } finally {
+    await lab.exec('sh', ['-c', `kill -KILL "$(cat "$0")" && ip link delete ${tap}`, `${log}.pid`]);
+  }
+}
