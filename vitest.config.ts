@@ -1,7 +1,10 @@
-// Three projects that CI runs: unit (no root, about a minute), interop (other people's clients, needs root), boot (QEMU). Long ones, of half an hour and more, are asked for.
+// Projects that CI runs: unit (no root, about a minute), interop (other people's clients, needs root), boot and boot-alone (QEMU). Long ones, of half an hour and more, are asked for.
 import { defineConfig } from 'vitest/config';
 
 const setupFiles = ['test/support/bounded-processes.ts'];
+const machines = { setupFiles, testTimeout: 600_000, hookTimeout: 900_000 };
+/** Boot tests whose machines keep two processors busy. The others mostly have one machine, and run two at a time. */
+const clusters = ['test/machines/{cluster,farm,nodes,rival,shared,ways,whole-medium}.test.ts'];
 
 export default defineConfig({
   test: {
@@ -26,8 +29,19 @@ export default defineConfig({
           sequence: { groupOrder: 1 },
         },
       },
-      { test: { name: 'boot', include: ['test/machines/**/*.test.ts'], setupFiles, testTimeout: 600_000, hookTimeout: 900_000, fileParallelism: false } },
-      { test: { name: 'long', include: ['test/long/**/*.test.ts'], setupFiles, testTimeout: 600_000, hookTimeout: 900_000, fileParallelism: false } },
+      {
+        test: {
+          ...machines,
+          name: 'boot',
+          include: ['test/machines/**/*.test.ts'],
+          exclude: clusters,
+          globalSetup: ['test/support/shared-image.ts'],
+          maxWorkers: 2,
+          sequence: { groupOrder: 2 },
+        },
+      },
+      { test: { ...machines, name: 'boot-alone', include: clusters, maxWorkers: 1, sequence: { groupOrder: 3 } } },
+      { test: { ...machines, name: 'long', include: ['test/long/**/*.test.ts'], fileParallelism: false } },
     ],
   },
 });

@@ -56,7 +56,7 @@ const released = ['test/released/check.sh', 'test/released/interface/check.sh'].
 if (wanted.includes('released')) await sideBySide('released', released);
 if (wanted.includes('bench')) await sideBySide('bench', smokes);
 if (wanted.includes('interop')) await vitest('interop');
-if (wanted.includes('boot')) await vitest('boot');
+if (wanted.includes('boot')) await vitest('boot', '--project', 'boot-alone');
 if (wanted.includes('boot')) await sideBySide('bench', imageSmokes);
 
 /** Runs the tests of one project. @param {string} project @param {string[]} more */

@@ -61,6 +61,13 @@ describe('two diskless machines with 512 MB each', () => {
     console.log(`the agent of n1 was a member ${((started - began) / 1e6).toFixed(1)} s after its start`);
   });
 
+  it('have started their agent from the snapshot of the image, if that was built with this agent', async () => {
+    const [served, used] = (await onConsole(lab, 'n1', 'for f in /usr/lib/farm/agent.snapshot /run/farm/snapshot-works; do [ -e $f ]; echo $?; done')).split(
+      '\n',
+    );
+    expect(used).toBe(served);
+  });
+
   it('see one shared root, each as its own, and nothing of the tags', async () => {
     for (const name of ['n1', 'n2']) {
       expect(await onConsole(lab, name, 'hostname; cat /etc/hostname; ls /etc | grep -c "[$]" || true')).toBe(`${name}\n${name}\n0`);

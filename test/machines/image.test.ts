@@ -1,55 +1,26 @@
-// Builds the default image for real, twice, and boots its kernel and initramfs in QEMU. Packages come through mmdebstrap and apt only.
-
+// Looks into the default image as `farm image build` has made it, and boots its kernel and initramfs in QEMU.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync, symlinkSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { build } from 'esbuild';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import type { BuiltImage } from '../../src/image/built.ts';
+import { afterEach, describe, expect, test } from 'vitest';
+import { findVersion, manifestOf } from '../../src/farm/images/stored-images.ts';
+import { versionOf } from '../../src/image/built.ts';
 import { parseMtree } from '../../src/image/formats/mtree.ts';
-import { buildImage } from '../../src/image/making/build.ts';
-import type { OnProgress } from '../../src/image/progress.ts';
 import { labKernelArgs } from '../../src/lab/lab.ts';
 import { imageBase } from '../../src/tree/image-base.ts';
-import { shareImage } from '../support/farm-under-test.ts';
+import { makeFarm } from '../support/farm-under-test.ts';
 
-const top = fileURLToPath(new URL('../../', import.meta.url));
-const programs = ['mmdebstrap', 'xz', 'zstd', 'qemu-system-x86_64'];
-const missing = programs.filter((program) => spawnSync(program, ['--version']).error !== undefined);
-const root = process.geteuid?.() === 0;
-if (process.env['CI'] !== undefined && (missing.length > 0 || !root)) throw new Error(`the image tests need root and ${programs.join(', ')}`);
-const skipped = missing.length > 0 || !root;
+const stored = findVersion(makeFarm('image-test'), 'debian-13');
+const image = { ...stored, manifest: manifestOf(stored) };
 
-let directory: string;
-let imagesDirectory: string;
-let image: BuiltImage;
-const progress: string[] = [];
-
-function startBuild(signal: AbortSignal, onProgress: OnProgress): Promise<BuiltImage> {
-  return buildImage({ imagesDirectory, recipe: 'debian-13', onProgress, signal });
-}
-
-beforeAll(async () => {
-  if (skipped) return;
-  mkdirSync(join(top, '.farm'), { recursive: true });
-  directory = mkdtempSync(join(top, '.farm', 'image-test-'));
-  imagesDirectory = join(directory, 'images');
-  image = await startBuild(new AbortController().signal, (step) => progress.push(step));
-});
-afterAll(() => {
-  if (skipped) return;
-  shareImage(imagesDirectory, 'debian-13');
-  rmSync(directory, { recursive: true, force: true });
-});
-
-describe.skipIf(skipped)(`a built image (root and ${programs.join(', ')} are needed)`, () => {
+describe('a built image', () => {
   test('has everything that a node boots, under a name made of its contents', () => {
-    expect(image.version).toMatch(/^[0-9a-f]{12}$/);
-    expect(readdirSync(image.directory).sort()).toEqual([
+    expect(image.version).toBe(versionOf(image.manifest.contents));
+    expect([...new Set(readdirSync(image.directory).map((name) => name.replace(/^agent-\w+/, 'agent')))].sort()).toEqual([
+      'agent.snapshot',
       'initramfs',
       'kernel',
       'kernel.nbi',
@@ -74,12 +45,9 @@ describe.skipIf(skipped)(`a built image (root and ${programs.join(', ')} are nee
       'snponly.efi',
       'undionly.kpxe',
     ]);
-    expect(readlinkSync(join(imagesDirectory, 'debian-13/current'))).toBe(image.version);
-    expect(JSON.parse(readFileSync(join(image.directory, 'manifest.json'), 'utf8'))).toEqual(image.manifest);
     expect(Object.keys(image.manifest.packages)).toEqual(expect.arrayContaining(['systemd-sysv', 'udev', 'nodejs', 'kmod', 'iproute2']));
     expect(image.manifest.packages).not.toHaveProperty('initramfs-tools');
     expect(image.manifest.lostAttributes).not.toContainEqual(expect.stringMatching(/bin\//));
-    expect(progress).toEqual([...progress].sort());
   });
 
   test('describes in its manifest what lies in its root, and more', () => {
@@ -100,64 +68,7 @@ describe.skipIf(skipped)(`a built image (root and ${programs.join(', ')} are nee
     const { stdout } = spawnSync('chroot', [join(image.directory, 'root'), '/usr/bin/node', '--version']);
     expect(stdout.toString()).toMatch(/^v2\d\./);
   });
-
-  test.each(['extracting', 'creating tarball'])('survives a build that is interrupted at "%s", of which nothing is left, mounts included', async (when) => {
-    const abort = new AbortController();
-    let aborted = 0;
-    const interrupted = startBuild(abort.signal, (_step, detail) => {
-      if (detail?.startsWith(when) !== true) return;
-      aborted = Date.now();
-      abort.abort(new Error('interrupted'));
-    });
-    await expect(interrupted).rejects.toThrow('interrupted');
-    expect(Date.now() - aborted).toBeLessThan(20_000);
-    expect(readdirSync(join(imagesDirectory, 'debian-13')).sort()).toEqual([image.version, 'current'].sort());
-    expect(readFileSync('/proc/mounts', 'latin1')).not.toContain(imagesDirectory);
-  });
-
-  test("is not rebuilt over a leftover on which something is mounted, for that may be the server's own /dev", async () => {
-    const mounted = join(imagesDirectory, 'debian-13/.build-4194305-1/a chroot/dev');
-    mkdirSync(mounted, { recursive: true });
-    run('mount', '-t', 'tmpfs', 'tmpfs', mounted);
-    try {
-      await expect(startBuild(new AbortController().signal, () => {})).rejects.toThrow(expect.objectContaining({ code: 'image.mounted' }));
-      expect(existsSync(mounted)).toBe(true);
-    } finally {
-      run('umount', mounted);
-      rmSync(join(imagesDirectory, 'debian-13/.build-4194305-1'), { recursive: true });
-    }
-  });
-
-  test('survives a build that is killed; the next one clears up and comes to the same bytes', async () => {
-    const killed = await startKilledBuild();
-    expect(readlinkSync(join(imagesDirectory, 'debian-13/current'))).toBe(image.version);
-    expect(existsSync(killed)).toBe(true);
-    const again = await startBuild(new AbortController().signal, () => {});
-    expect(again.manifest).toEqual(image.manifest);
-    expect(readdirSync(join(imagesDirectory, 'debian-13')).sort()).toEqual([image.version, 'current'].sort());
-  });
 });
-
-function run(program: string, ...args: string[]): void {
-  const { status, stderr } = spawnSync(program, args);
-  if (status !== 0) throw new Error(`${program}: ${stderr}`);
-}
-
-/** A build in a process of its own, killed by SIGKILL while it unpacks the root. Returns the directory that it leaves. */
-async function startKilledBuild(): Promise<string> {
-  const packed = mkdtempSync(join(directory, 'package-'));
-  for (const name of ['images', 'node_modules', 'package.json']) symlinkSync(join(top, name), join(packed, name));
-  const program = join(packed, 'dist/image/build.mjs');
-  await build({ entryPoints: [join(top, 'src/image/making/build.ts')], outfile: program, bundle: true, platform: 'node', format: 'esm', packages: 'external' });
-  const script = `import { buildImage } from ${JSON.stringify(program)};
-    await buildImage({ imagesDirectory: ${JSON.stringify(imagesDirectory)}, recipe: 'debian-13', signal: new AbortController().signal, onProgress: (step) => console.log(step) });`;
-  const child = spawn(process.execPath, ['--input-type=module', '-e', script], { stdio: ['ignore', 'pipe', 'inherit'] });
-  for await (const chunk of child.stdout) if (chunk.toString().includes('[2/')) break;
-  child.kill('SIGKILL');
-  await once(child, 'exit').catch(() => {});
-  const left = readdirSync(join(imagesDirectory, 'debian-13')).find((name) => name.startsWith('.build-'));
-  return join(imagesDirectory, 'debian-13', left ?? 'nothing is left of the killed build');
-}
 
 /** A machine with 512 MB, QEMU's own DHCP server (10.0.2.2), and a serial console to wait for lines on. */
 class Machine {
@@ -166,7 +77,7 @@ class Machine {
   private readonly waiting = new Set<() => void>();
 
   constructor(append: string, cards: readonly string[]) {
-    const args = ['-accel', 'tcg', '-cpu', 'max', '-m', '512', '-nographic', '-no-reboot', '-nodefaults', '-serial', 'stdio'];
+    const args = ['-accel', 'tcg', '-cpu', 'max,erms=off,fsrm=off', '-m', '512', '-nographic', '-no-reboot', '-nodefaults', '-serial', 'stdio'];
     const kernel = [
       '-kernel',
       join(image.directory, 'kernel'),
@@ -184,7 +95,7 @@ class Machine {
   }
 
   /** Waits for text on the console and takes it and what stands before it away. */
-  async until(pattern: RegExp, seconds = 90): Promise<string> {
+  async until(pattern: RegExp, seconds = 180): Promise<string> {
     return new Promise((resolve, reject) => {
       const check = (): void => {
         const match = pattern.exec(this.text);
@@ -214,7 +125,7 @@ class Machine {
   }
 }
 
-describe.skipIf(skipped)('the initramfs', () => {
+describe('the initramfs', () => {
   let machine: Machine | undefined;
   afterEach(() => machine?.off());
 

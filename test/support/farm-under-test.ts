@@ -1,6 +1,6 @@
 // Makes and builds a farm for the boot tests by the commands of a user, and uses its machines through their consoles.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -17,13 +17,6 @@ const supervisor: string = join(top, 'dist', 'lab', 'supervisor.js');
 
 /** Images are built once and shared by the test files and later runs; the content decides the version. */
 export const sharedImages: string = join(top, '.farm', 'images');
-
-/** An image that was built elsewhere in `.farm` saves these tests building theirs. */
-export function shareImage(imagesDirectory: string, name: string): void {
-  if (existsSync(join(sharedImages, name)) || !existsSync(join(imagesDirectory, name, 'current'))) return;
-  mkdirSync(sharedImages, { recursive: true });
-  renameSync(join(imagesDirectory, name), join(sharedImages, name));
-}
 
 export function farm(directory: string, ...args: readonly string[]): string {
   return execFileSync(process.execPath, [command, '-C', directory, ...args], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] });

@@ -69,7 +69,18 @@ export class Guest {
     const child = spawn(
       'ip',
       [
-        ...['netns', 'exec', space, 'qemu-system-x86_64', '-accel', 'tcg,thread=multi,tb-size=256', '-cpu', 'max', '-m', String(options.memoryMiB ?? 512)],
+        ...[
+          'netns',
+          'exec',
+          space,
+          'qemu-system-x86_64',
+          '-accel',
+          'tcg,thread=multi,tb-size=256',
+          '-cpu',
+          'max,erms=off,fsrm=off',
+          '-m',
+          String(options.memoryMiB ?? 512),
+        ],
         ...['-nodefaults', '-no-user-config', '-display', 'none', '-no-reboot', '-serial', 'stdio'],
         ...['-kernel', join(image, 'kernel'), '-initrd', initrd],
         ...['-append', `${labKernelArgs} quiet panic=-1 guest.address=${options.address}${options.systemd === true ? systemdArgs : ''}`],
