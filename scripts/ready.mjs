@@ -46,6 +46,8 @@ export const interopPackages = [
   'cpio',
   'libarchive-tools',
   'isc-dhcp-relay',
+  'ipmitool',
+  'openipmi',
   'tcpdump',
   'systemd',
   'nginx-light',

@@ -1,4 +1,5 @@
 // The orders that a node's power can be given, and their outcomes.
+import { FarmError, sentence } from '../base/errors.ts';
 
 export type PowerOrder = 'on' | 'off' | 'shutdown' | 'cycle' | 'status';
 
@@ -10,6 +11,10 @@ export type PowerOutcome =
   /** The machine was told; an order `status` tells what came of it. */
   | { readonly kind: 'told'; readonly detail: string }
   | { readonly kind: 'failed'; readonly reason: string; readonly remedy?: string };
+
+export function failedBy(error: unknown): PowerOutcome {
+  return { kind: 'failed', reason: sentence(error), ...(error instanceof FarmError && error.hint !== undefined ? { remedy: error.hint } : {}) };
+}
 
 /**
  * Returns the step that carries out `order` on a machine in this state; `nothing` if there is nothing to do. A machine that is off is switched on instead of

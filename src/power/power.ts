@@ -1,12 +1,10 @@
 // Switches many nodes at once, each in the way that farm.yaml says, and reports the outcome for each.
 import type { Mac } from '../base/addresses.ts';
-import { FarmError, sentence } from '../base/errors.ts';
 import { inParallel } from '../base/in-parallel.ts';
 import type { Node } from '../farm/config/farm.ts';
 import { orderByIpmi } from './ipmi.ts';
-import type { PowerOrder, PowerOutcome } from './order.ts';
+import { failedBy, type PowerOrder, type PowerOutcome } from './order.ts';
 import { orderByRedfish } from './redfish.ts';
-import { openRedfish } from './redfish-door.ts';
 import { wake } from './wake.ts';
 
 export interface PowerResult {
@@ -40,10 +38,10 @@ async function outcomeFor(node: Node, order: PowerOrder, directory: string, seen
       case 'ipmi':
         return await orderByIpmi(power, order, directory);
       case 'redfish':
-        return await orderByRedfish(openRedfish(power, directory), order, power.system);
+        return await orderByRedfish(power, order, directory);
     }
   } catch (error) {
-    return { kind: 'failed', reason: sentence(error), ...(error instanceof FarmError && error.hint !== undefined ? { remedy: error.hint } : {}) };
+    return failedBy(error);
   }
 }
 

@@ -1,10 +1,9 @@
-// Sends HTTPS requests to a Redfish service, with HTTP Basic authentication (DSP0266 13.3).
+// Sends HTTPS requests to a Redfish service, and follows its links and redirects as long as they stay on it.
 import { readFileSync } from 'node:fs';
-import { request } from 'node:https';
+import { type RequestOptions, request } from 'node:https';
 import { resolve } from 'node:path';
 import { FarmError, sentence, systemCode } from '../base/errors.ts';
-import { controllerOf } from './controller.ts';
-import type { RedfishDoor } from './redfish.ts';
+import type { RedfishAnswer, RedfishDoor } from './redfish-answer.ts';
 import type { RedfishPower } from './setting.ts';
 
 /** Time for one request, in milliseconds: controllers are slow, and some take seconds for a system. */
@@ -13,38 +12,40 @@ const patience = 30_000;
 /** Bytes of the longest answer; a computer system has some ten KB. */
 const bodyMax = 1 << 20;
 
-/** Returns the function that sends requests, which throws `power.silent`, `power.certificate` and `power.redfish`. Throws the errors of `controllerOf`. */
-export function openRedfish(power: RedfishPower, directory: string): RedfishDoor {
-  const { address, user, password } = controllerOf(power, directory);
-  const [host = '', port = '443'] = address.split(':');
-  const trust = power.insecure === true ? { rejectUnauthorized: false } : power.ca === undefined ? {} : { ca: readFileSync(resolve(directory, power.ca)) };
-  return async (path, body) => {
+/** Redirects that are followed for one request. A controller needs one, to add a slash to a path. */
+const redirectsMax = 3;
+
+/** Returns the function that sends requests, which throws `power.silent`, `power.certificate` and `power.redfish`. */
+export function openRedfish(address: string, { insecure, ca }: RedfishPower, directory: string): RedfishDoor {
+  const service = new URL(`https://${address}/`);
+  const trust = insecure === true ? { rejectUnauthorized: false } : ca === undefined ? {} : { ca: readFileSync(resolve(directory, ca)) };
+  return async ({ method, link, body, headers: own }) => {
     const text = body === undefined ? undefined : JSON.stringify(body);
-    const headers = { accept: 'application/json', 'odata-version': '4.0', ...(text === undefined ? {} : { 'content-type': 'application/json' }) };
-    const { status, said } = await exchange(
-      { host, port, path, method: text === undefined ? 'GET' : 'POST', auth: `${user}:${password}`, headers, ...trust },
-      text,
-    );
-    if (status === 401 || status === 403) {
-      throw new FarmError('power.redfish', `${address} refuses user ${user}`, 'compare `user` and the password file with its own settings');
+    const headers = { accept: 'application/json', 'odata-version': '4.0', ...(text === undefined ? {} : { 'content-type': 'application/json' }), ...own };
+    let url = urlOf(link, service);
+    for (let count = 0; count <= redirectsMax; count++) {
+      const answer = await exchange(url, { method, headers, ...trust }, text);
+      const { location } = answer.headers;
+      // Status 302 and 303 may follow an action that was carried out, which must not be sent twice.
+      const redirects = method === 'GET' ? [301, 302, 303, 307, 308] : [301, 307, 308];
+      if (location === undefined || !redirects.includes(answer.status)) return answer;
+      url = urlOf(location, url);
     }
-    if (status < 200 || status > 299) throw new FarmError('power.redfish', `${address} answers ${path} with status ${status}${messageIn(said)}`);
-    if (said.trim() === '') return undefined; // status 204 has no body
-    return parsed(said, `what ${address} answers to ${path} is no JSON`);
+    throw new FarmError('power.redfish', `${address} redirects ${link} more than ${redirectsMax} times`, 'is it a Redfish service?');
   };
 }
 
-interface Answer {
-  readonly status: number;
-  readonly said: string;
+/** Resolves a link. Requests carry the password, so a controller must not lead them elsewhere. */
+function urlOf(link: string, base: URL): URL {
+  const url = URL.canParse(link, base.href) ? new URL(link, base) : undefined;
+  if (url?.origin === base.origin) return url;
+  throw new FarmError('power.redfish', `${base.host} leads to another service: ${encodeURI(link)}`, 'if that is the same controller, write it as `address`');
 }
 
-type Request = Parameters<typeof request>[1];
-
-function exchange(options: Request & { readonly host: string }, body: string | undefined): Promise<Answer> {
-  const { host } = options;
+function exchange(url: URL, options: RequestOptions, body: string | undefined): Promise<RedfishAnswer> {
+  const host = url.hostname;
   return new Promise((settle, reject) => {
-    const asked = request({ ...options, agent: false, signal: AbortSignal.timeout(patience) }, (response) => {
+    const asked = request(url, { ...options, agent: false, signal: AbortSignal.timeout(patience) }, (response) => {
       const chunks: Buffer[] = [];
       let size = 0;
       response.on('data', (chunk: Buffer) => {
@@ -53,7 +54,7 @@ function exchange(options: Request & { readonly host: string }, body: string | u
         else chunks.push(chunk);
       });
       response.on('error', (error) => reject(failure(error, host)));
-      response.on('end', () => settle({ status: response.statusCode ?? 0, said: Buffer.concat(chunks).toString() }));
+      response.on('end', () => settle({ url, status: response.statusCode ?? 0, headers: response.headers, text: Buffer.concat(chunks).toString() }));
     });
     asked.on('error', (error) => reject(failure(error, host)));
     asked.end(body);
@@ -69,18 +70,4 @@ function failure(error: Error, host: string): FarmError {
     return new FarmError('power.certificate', `the certificate of ${host} is not trusted: ${sentence(error)}`, hint, error);
   }
   return new FarmError('power.silent', `${host} cannot be reached: ${sentence(error)}`, 'compare its address; is Redfish switched on there?', error);
-}
-
-/** Returns the first message of an error response (DSP0266 8.6), one line of it. */
-function messageIn(said: string): string {
-  const [, message] = /"(?:Message|message)"\s*:\s*"((?:[^"\\\p{Cc}]|\\["\\/]){1,200})/u.exec(said) ?? [];
-  return message === undefined ? '' : `: ${message}`;
-}
-
-function parsed(text: string, complaint: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    throw new FarmError('power.redfish', complaint, 'is it a Redfish service?', error);
-  }
 }

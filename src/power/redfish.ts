@@ -1,72 +1,91 @@
 // Switches a node by Redfish (DMTF DSP0266): reads the system's PowerState and posts its Reset action.
 // Everything that a controller says is bounded and checked.
 import * as z from 'zod';
-import { FarmError } from '../base/errors.ts';
-import { type PowerOrder, type PowerOutcome, type PowerState, stepFor } from './order.ts';
+import { FarmError, sentence } from '../base/errors.ts';
+import { controllerOf } from './controller.ts';
+import { failedBy, type PowerOrder, type PowerOutcome, type PowerState, stepFor } from './order.ts';
+import { linkSchema, type RedfishDoor, type RedfishRequest, requireSuccess, resourceIn } from './redfish-answer.ts';
+import { openRedfish } from './redfish-door.ts';
+import { RedfishLogin } from './redfish-login.ts';
+import { findSystem } from './redfish-systems.ts';
+import type { RedfishPower } from './setting.ts';
 
-/** Sends one request to the service: a POST of `body`, or a GET without one. Returns the body of the response, read as JSON; undefined if there is none. */
-export type RedfishDoor = (path: string, body?: object) => Promise<unknown>;
-
-/** Path on the service itself (DSP0266 6.5): a controller must not lead requests elsewhere. */
-const pathSchema = z.string().regex(/^\/[!-~]{1,511}$/);
-const collection = z.object({ Members: z.array(z.object({ '@odata.id': pathSchema })).max(1000) });
-const systemSchema = z.object({
-  PowerState: z.string().max(64).nullish(),
-  Actions: z.object({
-    '#ComputerSystem.Reset': z.object({ target: pathSchema, 'ResetType@Redfish.AllowableValues': z.array(z.string().max(64)).max(100).optional() }),
-  }),
-});
+const wordSchema = z.string().regex(/^[ -~]{0,256}$/);
+const valuesSchema = z.array(wordSchema).max(100).nullish();
+const resetSchema = z.object({ target: linkSchema, 'ResetType@Redfish.AllowableValues': valuesSchema, '@Redfish.ActionInfo': linkSchema.nullish() });
+const stateSchema = z.object({ PowerState: wordSchema.nullish() });
+const actionsSchema = z.object({ Actions: z.object({ '#ComputerSystem.Reset': resetSchema.optional() }).optional() });
+const actionInfoSchema = z.object({ Parameters: z.array(z.object({ Name: wordSchema, AllowableValues: valuesSchema })).optional() });
+const etagSchema = z.object({ '@odata.etag': wordSchema.optional() });
 
 /** Values of ResetType in Resource.Reset, the preferred one first (DSP0268). */
 const resetTypes = {
-  on: ['On', 'ForceOn'],
+  on: ['On', 'ForceOn', 'PushPowerButton'],
   off: ['ForceOff'],
   shutdown: ['GracefulShutdown', 'PushPowerButton'],
   cycle: ['PowerCycle', 'ForceRestart'],
 } as const;
 
-/** Carries out an order. `system` is the Id of one of several computer systems that the service has. Throws `power.redfish`, and the errors of `door`. */
-export async function orderByRedfish(door: RedfishDoor, order: PowerOrder, system: string | undefined): Promise<PowerOutcome> {
-  const { Members: members } = read(collection, await door('/redfish/v1/Systems'), 'its list of systems');
-  const path = chosen(
-    members.map((member) => member['@odata.id']),
-    system,
-  );
-  const { PowerState: said, Actions: actions } = read(systemSchema, await door(path), `the system ${path}`);
-  const state = stateOf(said ?? undefined);
+/** Carries out an order, and logs out whatever came of it. Throws the errors of `controllerOf` and `openRedfish`. */
+export async function orderByRedfish(power: RedfishPower, order: PowerOrder, directory: string): Promise<PowerOutcome> {
+  const controller = controllerOf(power, directory);
+  const login = new RedfishLogin(openRedfish(controller.address, power, directory), controller);
+  const outcome = await orderSystem((request) => login.send(request), order, power.system).catch(failedBy);
+  try {
+    await login.logOut();
+    return outcome;
+  } catch (error) {
+    // The order still counts as done: somebody who repeats it would restart the machine twice.
+    const note = `(the session stays open: ${sentence(error)})`;
+    return outcome.kind === 'failed' ? { ...outcome, reason: `${outcome.reason} ${note}` } : { ...outcome, detail: `${outcome.detail ?? ''} ${note}`.trim() };
+  }
+}
+
+/** Carries out an order. `id` names one of several computer systems that the service has. Throws `power.redfish`, and the errors of `door`. */
+export async function orderSystem(door: RedfishDoor, order: PowerOrder, id: string | undefined): Promise<PowerOutcome> {
+  const link = await findSystem(door, id);
+  const system = await door({ method: 'GET', link });
+  const said = resourceIn(system, stateSchema).PowerState ?? 'is missing';
+  const state = stateOf(said);
   if (order === 'status') return { kind: 'state', state, ...(state === 'unknown' ? { detail: `PowerState ${said}` } : {}) };
   const step = stepFor(order, state);
   if (step === 'nothing') return { kind: 'told', detail: `is ${state} already` };
-  const { target, 'ResetType@Redfish.AllowableValues': allowed } = actions['#ComputerSystem.Reset'];
-  const type = resetTypes[step].find((each) => allowed === undefined || allowed.includes(each));
-  if (type === undefined) throw new FarmError('power.redfish', `its controller has no ${resetTypes[step].join(' or ')}`, `it has ${allowed?.join(', ')}`);
-  await door(target, { ResetType: type });
+  const reset = resourceIn(system, actionsSchema).Actions?.['#ComputerSystem.Reset'];
+  if (reset === undefined) throw new FarmError('power.redfish', `the system ${link} has no Reset action`, 'name another `system`, or use `ipmi`');
+  const allowed = await allowedTypes(door, reset);
+  // The button does the opposite of the order if the machine is not in the state that is assumed.
+  const wanted = resetTypes[step].filter((each) => each !== 'PushPowerButton' || state !== 'unknown');
+  const type = wanted.find((each) => allowed.length === 0 || allowed.includes(each));
+  if (type === undefined) throw new FarmError('power.redfish', `its controller has no ${wanted.join(' or ')}`, `it has ${allowed.join(', ')}`);
+  await postAction(door, { method: 'POST', link: reset.target, body: { ResetType: type } }, link);
   return { kind: 'told', detail: type };
 }
 
-function read<Value>(schema: z.ZodType<Value>, value: unknown, what: string): Value {
-  const parsed = schema.safeParse(value);
-  if (parsed.success) return parsed.data;
-  const [issue] = parsed.error.issues;
-  throw new FarmError(
-    'power.redfish',
-    `${what} is not as Redfish says: ${issue?.path.join('.')} ${issue?.message}`,
-    'is it a Redfish service? see its firmware',
-  );
+/** Returns the values of ResetType that stand in the action or in its ActionInfo; none if the service does not tell. */
+async function allowedTypes(door: RedfishDoor, reset: z.output<typeof resetSchema>): Promise<readonly string[]> {
+  const { 'ResetType@Redfish.AllowableValues': values, '@Redfish.ActionInfo': link } = reset;
+  if (values?.length || !link) return values ?? [];
+  const answer = await door({ method: 'GET', link });
+  if (answer.status === 404) return []; // the action may work though its description is missing, and refuses a wrong value itself
+  return resourceIn(answer, actionInfoSchema).Parameters?.find(({ Name }) => Name === 'ResetType')?.AllowableValues ?? [];
 }
 
-function chosen(paths: readonly string[], system: string | undefined): string {
-  const ids = paths.map((path) => path.replace(/\/$/, '').split('/').at(-1) ?? '');
-  const [only] = paths;
-  if (system === undefined && paths.length === 1 && only !== undefined) return only;
-  const found = paths[ids.indexOf(system ?? '')];
-  if (found !== undefined) return found;
-  const complaint = system === undefined ? `the controller has ${paths.length} computer systems` : `the controller has no computer system ${system}`;
-  throw new FarmError('power.redfish', complaint, `write \`system\` to \`power.redfish\`: one of ${ids.join(', ')}`);
+/** Posts an action, and again with the system's present ETag if the service demands one (status 428 or 412): then it has done nothing. */
+async function postAction(door: RedfishDoor, action: RedfishRequest, systemLink: string): Promise<void> {
+  let answer = await door(action);
+  // The second try is for a tag that changed meanwhile, the third for services that match no weak tag (RFC 9110 13.1.1).
+  for (const form of ['given', 'given', 'strong'] as const) {
+    if (answer.status !== 428 && answer.status !== 412) break;
+    const system = await door({ method: 'GET', link: systemLink });
+    const etag = system.headers.etag ?? resourceIn(system, etagSchema)['@odata.etag'];
+    if (etag === undefined) break;
+    answer = await door({ ...action, headers: { 'if-match': form === 'strong' ? etag.replace(/^W\//, '') : etag } });
+  }
+  requireSuccess(answer);
 }
 
 /** Returns the state. PoweringOn and PoweringOff are `unknown`, because neither is done yet. */
-function stateOf(said: string | undefined): PowerState {
+function stateOf(said: string): PowerState {
   if (said === 'On') return 'on';
   return said === 'Off' ? 'off' : 'unknown';
 }

@@ -15,7 +15,14 @@ const bmcKeys = {
   password_file: z.string().min(1).optional(),
 };
 const wolShape = z.strictObject({});
-const ipmiShape = z.strictObject(bmcKeys);
+/** Privilege levels of an IPMI session, the highest first. */
+export const privileges = ['administrator', 'operator', 'user'] as const;
+const ipmiShape = z.strictObject({
+  ...bmcKeys,
+  privilege: z.enum(privileges).optional(),
+  /** Number of the cipher suite. Suite 0 checks no password. */
+  cipher: z.int().min(1).max(17).optional(),
+});
 const redfishShape = z.strictObject({
   ...bmcKeys,
   system: z

@@ -11,6 +11,8 @@ const tool = standIn(
 const state = __dirname + '/state';
 const word = args.at(-1);
 if (readFileSync(args[args.indexOf('-f') + 1], 'utf8') !== 'geheim\\n') { console.error('RAKP 2 HMAC is invalid'); process.exit(1); }
+const refusal = readFileSync(__dirname + '/refusal', 'utf8');
+if (refusal !== '' && args.includes('ADMINISTRATOR')) { console.error(refusal); process.exit(1); }
 if (word === 'status') console.log('Chassis Power is ' + readFileSync(state, 'utf8'));
 else { writeFileSync(state, word === 'off' ? 'off' : 'on'); console.log('Chassis Power Control: ' + word); }`,
 );
@@ -18,8 +20,10 @@ const { directory } = tool;
 const passwordFile = join(directory, 'bmc');
 const power = { kind: 'ipmi', address: '10.9.0.1', user: 'admin', password_file: 'bmc' } as const;
 const at = (state: string): void => writeFileSync(join(directory, 'state'), state);
+const refuseAdministrator = (message: string): void => writeFileSync(join(directory, 'refusal'), message);
 
 beforeEach(() => {
+  refuseAdministrator('');
   writeFileSync(passwordFile, 'geheim\n');
   chmodSync(passwordFile, 0o600);
   at('on');
@@ -41,13 +45,38 @@ describe('power by IPMI', () => {
     const before = tool.calls().length;
     expect(await orderByIpmi(power, order, directory)).toEqual(outcome);
     const calls = tool.calls().slice(before);
-    expect(calls).toEqual(asked.map((word) => ['-I', 'lanplus', '-H', '10.9.0.1', '-U', 'admin', '-f', passwordFile, 'chassis', 'power', word]));
+    expect(calls).toEqual(
+      asked.map((word) => ['-I', 'lanplus', '-H', '10.9.0.1', '-U', 'admin', '-f', passwordFile, '-L', 'ADMINISTRATOR', '-v', 'chassis', 'power', word]),
+    );
     expect(JSON.stringify(calls)).not.toContain('geheim');
   });
 
-  it('says why ipmitool failed', async () => {
+  it('quotes a failure of ipmitool that is no refusal', async () => {
+    refuseAdministrator('Node busy');
+    await expect(orderByIpmi(power, 'on', directory)).rejects.toThrow(/ipmitool ended with 1:\s+Node busy/);
+  });
+
+  it.each(['Set Session Privilege Level to ADMINISTRATOR failed: Unknown (0x81)', 'RAKP 2 message indicates an error : unauthorized role requested'])(
+    'logs in as operator after "%s", unless farm.yaml names the privilege',
+    async (message) => {
+      refuseAdministrator(message);
+      expect(await orderByIpmi(power, 'off', directory)).toMatchObject({ kind: 'told' });
+      const levels = tool.calls().map((args) => args[args.indexOf('-L') + 1]);
+      expect(levels.slice(-3)).toEqual(['ADMINISTRATOR', 'OPERATOR', 'OPERATOR']);
+      await expect(orderByIpmi({ ...power, privilege: 'administrator' }, 'on', directory)).rejects.toThrow('does not grant user admin the privilege');
+    },
+  );
+
+  it('says that a controller does not answer', async () => {
+    refuseAdministrator('Get Auth Capabilities error');
+    await expect(orderByIpmi(power, 'on', directory)).rejects.toMatchObject({ code: 'power.silent' });
+  });
+
+  it('tries a wrong password only once', async () => {
+    const before = tool.calls().length;
     writeFileSync(passwordFile, 'wrong\n');
-    await expect(orderByIpmi(power, 'on', directory)).rejects.toThrow(/ipmitool ended with 1:\s+RAKP 2 HMAC is invalid/);
+    await expect(orderByIpmi(power, 'on', directory)).rejects.toThrow('10.9.0.1 refuses the password of user admin');
+    expect(tool.calls().length).toBe(before + 1);
   });
 
   it.each([

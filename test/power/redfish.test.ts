@@ -3,34 +3,38 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { FarmError } from '../../src/base/errors.ts';
-import { orderByRedfish } from '../../src/power/redfish.ts';
-import { openRedfish } from '../../src/power/redfish-door.ts';
-import { serverCertificate, serverKey } from '../boot/http/certificates.ts';
-import { type RedfishService, serveRedfish } from '../support/redfish-service.ts';
+import type { PowerOrder } from '../../src/power/order.ts';
+import { orderByRedfish, orderSystem } from '../../src/power/redfish.ts';
+import type { RedfishDoor } from '../../src/power/redfish-answer.ts';
+import { serverCertificate } from '../boot/http/certificates.ts';
+import { RedfishService } from '../support/redfish-service.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-redfish-'));
-const terms = { key: serverKey, cert: serverCertificate, user: 'admin', password: 'geheim' };
+const systems = '/redfish/v1/Systems';
+const reset = `${systems}/1/Actions/ComputerSystem.Reset`;
 let service: RedfishService;
 
-beforeAll(async () => {
-  service = await serveRedfish({ ...terms, allowed: ['On', 'ForceOff', 'GracefulShutdown', 'ForceRestart'] }, ['1']);
+beforeAll(() => {
   writeFileSync(join(directory, 'bmc'), 'geheim\n', { mode: 0o600 });
   writeFileSync(join(directory, 'wrong'), 'falsch\n', { mode: 0o600 });
   writeFileSync(join(directory, 'ca.pem'), serverCertificate);
 });
-beforeEach(() => {
-  service.odd.clear();
-  service.resets.length = 0;
+beforeEach(async () => {
+  service = await new RedfishService().listen();
 });
-afterAll(async () => {
-  await service.close();
-  rmSync(directory, { recursive: true });
-});
+afterEach(() => service.close());
+afterAll(() => rmSync(directory, { recursive: true }));
 
-const setting = () => ({ kind: 'redfish', address: `127.0.0.1:${service.port}`, user: 'admin', password_file: 'bmc', ca: 'ca.pem' }) as const;
-const door = (more: object = {}) => openRedfish({ ...setting(), ...more }, directory);
+const give = (order: PowerOrder, more: object = {}) =>
+  orderByRedfish({ kind: 'redfish', address: service.address, user: 'admin', password_file: 'bmc', ca: 'ca.pem', ...more }, order, directory);
+const failure = (reason: RegExp) => ({ kind: 'failed', reason: expect.stringMatching(reason) });
+const told = (detail: string) => ({ kind: 'told', detail });
+
+function answering(resourceAt: (link: string) => unknown): RedfishDoor {
+  return async ({ link }) => ({ url: new URL(`https://${service.address}`), status: 200, headers: {}, text: JSON.stringify(resourceAt(link)) });
+}
 
 describe('power by Redfish', () => {
   it.each([
@@ -45,65 +49,151 @@ describe('power by Redfish', () => {
     ['Off', 'cycle', ['On'], { kind: 'told', detail: 'On' }],
   ] as const)('a system that is %s, %s: %j', async (state, order, resets, outcome) => {
     service.states.set('1', state);
-    expect(await orderByRedfish(door(), order, undefined)).toEqual(outcome);
+    expect(await give(order)).toEqual(outcome);
     expect(service.resets).toEqual(resets);
   });
 
-  it.each([
-    ['a wrong password', () => door({ password_file: 'wrong' }), /refuses user admin/],
-    ['a certificate that nobody vouches for', () => door({ ca: undefined }), /certificate of 127\.0\.0\.1 is not trusted/],
-  ])('%s is told as such', async (_name, open, complaint) => {
-    await expect(orderByRedfish(open(), 'on', undefined)).rejects.toThrow(complaint);
-    expect(service.resets).toEqual([]);
-  });
-
   it('trusts any certificate only where farm.yaml says so', async () => {
-    service.states.set('1', 'Off');
-    expect(await orderByRedfish(door({ ca: undefined, insecure: true }), 'status', undefined)).toEqual({ kind: 'state', state: 'off' });
+    expect(await give('status', { ca: undefined })).toMatchObject(failure(/certificate of 127\.0\.0\.1 is not trusted/));
+    expect(await give('status', { ca: undefined, insecure: true })).toEqual({ kind: 'state', state: 'off' });
   });
 
-  it("quotes the service's own message", async () => {
-    service.states.set('1', 'Off');
-    service.odd.set('/redfish/v1/Systems/1/Actions/ComputerSystem.Reset', { status: 409, body: '{"error":{"message":"The fan is broken."}}' });
-    await expect(orderByRedfish(door(), 'on', undefined)).rejects.toThrow(/status 409: The fan is broken\./);
+  it.each([
+    [{ message: 'The fan is broken.' }, /status 409: The fan is broken\.$/],
+    [{ message: 'See below.', '@Message.ExtendedInfo': [{ MessageId: 'Fan.1.Broken', Message: 'The fan is broken.' }] }, /409: The fan is broken\.$/],
+    [{ message: 'See below.', '@Message.ExtendedInfo': [{ MessageId: 'Fan.1.Broken' }] }, /409: Fan\.1\.Broken$/],
+  ])('quotes the most exact message of %j', async (error, complaint) => {
+    service.odd.set(reset, { status: 409, body: { error } });
+    expect(await give('on')).toMatchObject(failure(complaint));
+  });
+
+  it('shows the state of a system that cannot be switched', async () => {
+    service.odd.set(`${systems}/1`, { status: 200, body: { PowerState: 'On' } });
+    expect(await give('status')).toEqual({ kind: 'state', state: 'on' });
+    expect(await give('off')).toMatchObject(failure(/has no Reset action/));
+  });
+
+  it('pushes the button only if the state is known', async () => {
+    service.allowed = ['PushPowerButton'];
+    expect(await give('on')).toEqual(told('PushPowerButton'));
+    service.states.set('1', 'PoweringOn');
+    expect(await give('on')).toMatchObject(failure(/has no On or ForceOn$/));
+  });
+
+  it('chooses among the values of ActionInfo, and tries the usual one where that is missing', async () => {
+    service.hasActionInfo = true;
+    service.states.set('1', 'On');
+    expect(await give('cycle')).toEqual(told('ForceRestart'));
+    service.odd.set(`${systems}/1/ResetActionInfo`, { status: 404 });
+    expect(await give('off')).toEqual(told('ForceOff'));
   });
 
   it.each([
     ['no JSON', 'hello', /is no JSON/],
-    ['no collection', '{}', /Members/],
-    ['a system elsewhere', '{"Members":[{"@odata.id":"http://elsewhere/"}]}', /@odata\.id/],
-    ['no system', '{"Members":[]}', /0 computer systems/],
+    ['no collection', {}, /Members/],
+    ['no system', { Members: [] }, /0 computer systems/],
     ['too much', ' '.repeat(2 ** 20 + 1), /more than 1048576 bytes/],
   ])('refuses a service that answers with %s', async (_name, body, complaint) => {
-    service.odd.set('/redfish/v1/Systems', { status: 200, body });
-    await expect(orderByRedfish(door(), 'on', undefined)).rejects.toThrow(complaint);
+    service.odd.set(systems, { status: 200, body });
+    expect(await give('on')).toMatchObject(failure(complaint));
   });
 
-  it('asks which of several systems is meant', async () => {
-    const two = { Members: [{ '@odata.id': '/redfish/v1/Systems/a' }, { '@odata.id': '/redfish/v1/Systems/b' }] };
-    const system = { PowerState: 'On', Actions: { '#ComputerSystem.Reset': { target: '/reset' } } };
-    const asked: string[] = [];
-    const open = async (path: string): Promise<unknown> => {
-      asked.push(path);
-      return path === '/redfish/v1/Systems' ? two : system;
-    };
-    await expect(orderByRedfish(open, 'status', undefined)).rejects.toThrow('the controller has 2 computer systems');
-    expect(await orderByRedfish(open, 'status', 'b')).toEqual({ kind: 'state', state: 'on' });
-    expect(asked.at(-1)).toBe('/redfish/v1/Systems/b');
-    await expect(orderByRedfish(open, 'status', 'c')).rejects.toThrow('no computer system c');
+  it('finds a system on any page, and asks which of several is meant', async () => {
+    for (const id of 'abcd') service.states.set(id, 'Off');
+    expect(await give('on')).toMatchObject({ reason: 'the controller has 5 computer systems', remedy: expect.stringContaining('1, a, b, c, d') });
+    expect(await give('on', { system: 'e' })).toMatchObject(failure(/no computer system e/));
+    await give('on', { system: 'd' });
+    expect([...service.states.values()]).toEqual(['Off', 'Off', 'Off', 'Off', 'On']);
+  });
+
+  it('gives up a list whose pages have no end', async () => {
+    const door = answering(() => ({ Members: [], 'Members@odata.nextLink': systems }));
+    await expect(orderSystem(door, 'on', undefined)).rejects.toThrow('more than 100 pages');
+  });
+
+  it('follows redirects, but not in a circle', async () => {
+    for (const path of [systems, reset]) service.odd.set(path, { status: 308, headers: { location: `https://${service.address}${path}/` } });
+    expect(await give('on')).toEqual(told('On'));
+    service.odd.set(systems, { status: 308, headers: { location: systems } });
+    expect(await give('on')).toMatchObject(failure(/more than 3 times/));
+  });
+
+  it('follows no link or redirect to another service', async () => {
+    const other = await new RedfishService().listen();
+    try {
+      service.odd.set(systems, { status: 200, body: { Members: [{ '@odata.id': `//${other.address}${systems}/1` }] } });
+      expect(await give('on')).toMatchObject(failure(/leads to another service/));
+      service.odd.set(systems, { status: 307, headers: { location: `https://${other.address}${systems}` } });
+      expect(await give('on')).toMatchObject(failure(/leads to another service/));
+    } finally {
+      await other.close();
+    }
   });
 
   it('turns any answer of a service into an outcome or a FarmError', async () => {
+    const lists = fc.oneof(fc.jsonValue(), fc.constant({ Members: [{ '@odata.id': '/1' }] }));
     await fc.assert(
-      fc.asyncProperty(fc.jsonValue(), fc.jsonValue(), async (systems, system) => {
-        const open = async (path: string): Promise<unknown> => (path === '/redfish/v1/Systems' ? systems : system);
-        try {
-          expect(await orderByRedfish(open, 'on', undefined)).toHaveProperty('kind');
-        } catch (error) {
-          expect(error).toBeInstanceOf(FarmError);
-        }
+      fc.asyncProperty(lists, fc.jsonValue(), async (list, system) => {
+        const door = answering((link) => (link === systems ? list : system));
+        await orderSystem(door, 'on', undefined).catch((error) => expect(error).toBeInstanceOf(FarmError));
       }),
       { interruptAfterTimeLimit: 500 },
     );
+  });
+});
+
+describe('a Redfish service that demands an ETag', () => {
+  it.each<[string, RedfishService['etag']]>([
+    ['the tag of its header', { place: 'header', shown: ['W/"1"'], needed: 'W/"1"' }],
+    ['the tag of its body', { place: 'body', shown: ['"1"'], needed: '"1"' }],
+    ['the new tag after a change', { place: 'header', shown: ['"1"', '"1"', '"2"'], needed: '"2"' }],
+    ['a strong tag if it refuses its own weak one', { place: 'header', shown: ['W/"1"'], needed: '"1"' }],
+  ])('gets %s', async (_name, etag) => {
+    service.etag = etag;
+    expect(await give('on')).toEqual(told('On'));
+    expect(service.resets).toEqual(['On']);
+  });
+
+  it('is given up if no tag matches', async () => {
+    service.etag = { place: 'header', shown: ['"1"'], needed: '"2"' };
+    expect(await give('on')).toMatchObject(failure(/status 412: The ETag does not match/));
+  });
+});
+
+describe('logging in to a Redfish service', () => {
+  it.each([
+    ['no session where Basic authentication works', undefined, 0],
+    ['one session where it does not', 100, 1],
+    ['another session when the first expires before the Reset', 2, 2],
+    ['a session for each request if they expire at once', 1, 3],
+  ])('opens %s, and leaves none open', async (_name, life, logins) => {
+    service.sessionLife = life;
+    expect(await give('on')).toEqual(told('On'));
+    expect([service.resets, service.logins, service.sessions.size]).toEqual([['On'], logins, 0]);
+  });
+
+  it.each([undefined, 100])('tries a wrong password once (life of sessions: %s)', async (life) => {
+    service.sessionLife = life;
+    expect(await give('on', { password_file: 'wrong' })).toMatchObject(failure(/refuses user admin/));
+    expect(service.wrongPasswords).toBe(1);
+  });
+
+  it('gives up if a new session is refused too', async () => {
+    service.sessionLife = 0;
+    expect(await give('on')).toMatchObject(failure(/refuses user admin/));
+    expect(service.logins).toBe(1);
+  });
+
+  it('names the role that the user lacks, and logs out', async () => {
+    service.sessionLife = 100;
+    service.odd.set(reset, { status: 403 });
+    expect(await give('on')).toMatchObject({ kind: 'failed', remedy: expect.stringContaining('role Operator') });
+    expect(service.sessions.size).toBe(0);
+  });
+
+  it('reports a session that stays open, and the order as done', async () => {
+    service.sessionLife = 100;
+    service.odd.set('/redfish/v1/SessionService/Sessions/t1', { status: 500 });
+    expect(await give('on')).toEqual(told(expect.stringMatching(/^On \(the session stays open: .* status 500\)$/)));
   });
 });

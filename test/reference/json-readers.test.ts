@@ -21,7 +21,7 @@ const parsers = {
   'lab/qmp.ts': 'an object of unknown fields, or no message',
   'lab/serve-process.ts': 'isReady compares the one field that it takes',
   'lab/supervisor.ts': 'a schema',
-  'power/redfish-door.ts': 'an unknown value, of which each field that is taken is looked at',
+  'power/redfish-answer.ts': 'a schema',
 };
 
 it('JSON is parsed only where the result is checked', () => {
