@@ -7,8 +7,9 @@ import { FarmError } from '../../base/errors.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { configFile } from '../../farm/config/directory.ts';
 import { cardsOf, type Node } from '../../farm/config/farm.ts';
+import { foldNames } from '../../farm/config/host-range.ts';
 import { clientIdText } from '../../farm/config/identifiers.ts';
-import { addNodes } from '../../farm/edit/add-nodes.ts';
+import { type KnownNode, mergeNodes } from '../../farm/edit/merge-nodes.ts';
 import { nodesAsWritten } from '../../farm/edit/nodes-text.ts';
 import { inOrder, type Refusal, refusalError, refusalLines } from '../../farm/edit/refusal.ts';
 import { csvColumns } from '../../farm/import/columns.ts';
@@ -53,14 +54,29 @@ export function nodeImport(): Command {
         network: node.address === undefined || !keepAddresses ? network : undefined,
       }));
       const directory = farmDirectory(command);
-      const edited = await addNodes(directory, wanted, dryRun, (unfit) => {
+      const edited = await mergeNodes(directory, wanted, dryRun, (unfit) => {
         const all = [...refused, ...unfit];
         if (all.length > 0 && (!skip || unfit.length === nodes.length)) throw refusalError(all, nodes.length - unfit.length);
       });
       printSkipped([...refused, ...edited.refused]);
-      if (dryRun) printDifference(edited);
-      else printAdded(directory, edited);
+      if (dryRun) return printDifference(edited);
+      printKnown(edited.known);
+      printAdded(directory, edited);
     });
+}
+
+function printKnown(known: readonly KnownNode[]): void {
+  const same = known.filter(({ differences }) => differences.length === 0).map(({ name }) => name);
+  if (same.length > 0) console.log(`unchanged: ${foldNames(same)}`);
+  for (const { name, differences } of known) {
+    const changes = differences.map(({ key, before, after }) => `${key} ${valueText(before)} -> ${valueText(after)}`);
+    if (changes.length > 0) console.log(`${name}: ${changes.join(', ')}`);
+  }
+}
+
+function valueText(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(valueText).join(', ')}]`;
+  return typeof value === 'object' ? JSON.stringify(value) : String(value ?? '(none)');
 }
 
 function printSkipped(refused: readonly Refusal[]): void {

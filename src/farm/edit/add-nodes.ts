@@ -31,57 +31,45 @@ export interface AddedNodes extends EditedConfig {
   readonly added: readonly Node[];
   /** Names that were given on purpose, under which a node that has left the farm wrote files: the same machine may be back. */
   readonly inheriting: readonly string[];
-  /** Machines that could not be added, if `onRefused` let the others in. */
-  readonly refused: readonly Refusal[];
 }
 
-/**
- * Adds `machines` to farm.yaml, or only says what would be added. `onRefused` gets the machines that cannot be added, and throws to keep all out; without it
- * the first reason is thrown. Throws `node.*`, `config.*`.
- */
-export async function addNodes(
-  directory: string,
-  machines: readonly NewNode[],
-  dryRun = false,
-  onRefused: (refused: readonly Refusal[]) => void = throwFirst,
-): Promise<AddedNodes> {
+/** Adds all `machines` to farm.yaml or none, or only says what would be added. Throws `node.*`, `config.*`. */
+export async function addNodes(directory: string, machines: readonly NewNode[], dryRun = false): Promise<AddedNodes> {
   let planned: readonly Planned[] = [];
-  let refused: readonly Refusal[] = [];
-  const edited = await editConfig(
-    directory,
-    (text) => {
-      ({ planned, refused } = planNodes(parseFarm(text, directory), machines));
-      onRefused(refused);
-      const extras = planned.flatMap(({ entry, extra }): (readonly [string, NodeChange])[] => (extra === undefined ? [] : [[entry.name, extra]]));
-      const inserted = insertNodes(
-        text,
-        planned.map(({ entry }) => entry),
-      );
-      return extras.length === 0 ? inserted : changeNodes(inserted, new Map(extras));
-    },
-    dryRun,
-  );
+  const edit = (text: string): string => {
+    const plan = planNodes(parseFarm(text, directory), machines);
+    const [refusal] = plan.refused.values();
+    if (refusal !== undefined) throw refusal.reasons[0];
+    planned = plan.planned;
+    return insertPlanned(text, planned);
+  };
+  const edited = await editConfig(directory, edit, dryRun);
+  return addedNodes(directory, edited, planned);
+}
+
+export interface Planned {
+  readonly machine: NewNode;
+  readonly entry: NodeEntry;
+}
+
+export function insertPlanned(text: string, planned: readonly Planned[]): string {
+  const entries = planned.map(({ entry }) => entry);
+  const extras = planned.flatMap(({ entry, machine: { extra } }) => (extra === undefined ? [] : [[entry.name, extra] as const]));
+  return changeNodes(insertNodes(text, entries), new Map(extras));
+}
+
+export function addedNodes(directory: string, edited: EditedConfig, planned: readonly Planned[]): AddedNodes {
   const names = new Set(planned.map(({ entry }) => entry.name));
   const added = edited.farm.nodes.filter(({ name }) => names.has(name));
-  return { ...edited, added, inheriting: added.map(({ name }) => name).filter((name) => isKept(directory, name)), refused };
-}
-
-function throwFirst(refused: readonly Refusal[]): void {
-  const reason = refused[0]?.reasons[0];
-  if (reason !== undefined) throw reason;
-}
-
-interface Planned {
-  readonly entry: NodeEntry;
-  readonly extra: NodeChange | undefined;
+  return { ...edited, added, inheriting: added.map(({ name }) => name).filter((name) => isKept(directory, name)) };
 }
 
 /** Chooses what the new machines leave open, after all that they name is taken: a machine without an address must not get the one of the next line. */
-function planNodes(farm: Farm, machines: readonly NewNode[]): { readonly planned: readonly Planned[]; readonly refused: readonly Refusal[] } {
+export function planNodes(farm: Farm, machines: readonly NewNode[]): { readonly planned: readonly Planned[]; readonly refused: ReadonlyMap<NewNode, Refusal> } {
   const taken = new Taken(farm);
-  const refused: Refusal[] = [];
+  const refused = new Map<NewNode, Refusal>();
   const refuse = (machine: NewNode, reasons: readonly FarmError[]): void => {
-    refused.push({ place: machine.place, machine: machine.name ?? identityText(machine), reasons });
+    refused.set(machine, { place: machine.place, machine: machine.name ?? identityText(machine), reasons });
   };
   const fitting = machines.filter((machine) => {
     const reasons = [...faultsOf(farm, machine), ...taken.complaints(machine)];
@@ -93,7 +81,7 @@ function planNodes(farm: Farm, machines: readonly NewNode[]): { readonly planned
     try {
       const entry = entryOf(machine, taken);
       taken.add(entry);
-      return [{ entry, extra: machine.extra }];
+      return [{ machine, entry }];
     } catch (error) {
       if (!(error instanceof FarmError)) throw error;
       refuse(machine, [error]);

@@ -90,7 +90,8 @@ function keptPaths(directory: string, name: string): readonly string[] {
   return [privateDirectory(directory, name), join(uploadDirectory(directory), name)];
 }
 
-function refuseToMove(directory: string, names: ReadonlyMap<string, string>, served: boolean): void {
+/** Throws if the files of `names` cannot move to their new names. `all` has every node that is renamed at the same time. */
+export function refuseToMove(directory: string, names: ReadonlyMap<string, string>, served: boolean, all = names): void {
   const keeps = (name: string): boolean => keptPaths(directory, name).some(existsSync);
   const held = [...names.keys()].filter(keeps);
   if (held.length > 0 && served) {
@@ -104,7 +105,7 @@ function refuseToMove(directory: string, names: ReadonlyMap<string, string>, ser
   if (held.length > 0 && reader !== undefined) {
     throw new FarmError('node.serving', `${reader} makes a backup of what ${foldNames(held)} has written`, 'rename when it has ended');
   }
-  const left = [...names.values()].filter((name) => !names.has(name) && keeps(name));
+  const left = [...names.values()].filter((name) => !all.has(name) && keeps(name));
   if (left.length > 0) throw keptError(left);
 }
 
@@ -114,7 +115,7 @@ function keptError(names: readonly string[]): FarmError {
 }
 
 /** Moves the kept files in two steps, because two nodes may exchange their names. */
-function moveKept(directory: string, names: ReadonlyMap<string, string>): void {
+export function moveKept(directory: string, names: ReadonlyMap<string, string>): void {
   const moves = [...names].flatMap(([from, to]) => {
     const targets = keptPaths(directory, to);
     return keptPaths(directory, from).flatMap((path, index) => (existsSync(path) ? [{ path, beside: `${path}.renamed`, target: targets[index] ?? path }] : []));

@@ -3,7 +3,7 @@ import { type Document, isMap, isNode, isScalar, parse, parseDocument, Scalar, v
 import type { Ipv4, Mac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { AliasError, keepSpelling, plainValue } from '../../base/yaml-value.ts';
-import { cardsOf, type NodeIdentity } from '../config/farm.ts';
+import { cardsOf, type NodeIdentity, type RelayPort } from '../config/farm.ts';
 import { bytesText, clientIdText } from '../config/identifiers.ts';
 import { readNodeLines } from '../config/node-lines.ts';
 import { keepVarsSpelling } from '../config/vars.ts';
@@ -58,6 +58,11 @@ function entryText({ name, id, clientId, uuid, relayPort, address, profile, tags
     ...(tags.length === 0 ? [] : [`tags: [${tags.map(wordText).join(', ')}]`]),
   ];
   return `${wordText(name)}: { ${fields.join(', ')} }`;
+}
+
+/** Returns a port as the value of `relay_port`. */
+export function relayPortValue(port: RelayPort): NodeChange {
+  return Object.fromEntries(Object.entries(port).map(([key, value]) => [key, Buffer.isBuffer(value) ? bytesText(value) : value]));
 }
 
 function macsText(macs: readonly Mac[]): string {
@@ -144,6 +149,7 @@ export function removeNodes(text: string, names: readonly string[]): string {
 
 /** Replaces the lines of each node by the result of `edit`, or removes them if that is undefined. */
 function edited(text: string, names: readonly string[], edit: (block: string, name: string) => string | undefined): string {
+  if (names.length === 0) return text;
   const places = placesOf(text);
   const found = names.map((name) => {
     const place = places.get(name);

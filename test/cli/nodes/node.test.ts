@@ -3,13 +3,11 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Command } from 'commander';
-import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { sentence } from '../../../src/base/errors.ts';
-import { addNodeCommand } from '../../../src/cli/nodes/add-node.ts';
-import { nodeCommand } from '../../../src/cli/nodes/node.ts';
 import { loadFarm } from '../../../src/farm/config/config.ts';
+import { printedBy } from './printed.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-node-'));
 const config = join(directory, 'farm.yaml');
@@ -34,22 +32,7 @@ beforeEach(() => {
 
 const text = (): string => readFileSync(config, 'utf8');
 
-async function farm(...words: string[]): Promise<string> {
-  const written: string[] = [];
-  const collect = (part: unknown): boolean => written.push(String(part)) > 0;
-  const spies = [
-    vi.spyOn(process.stdout, 'write').mockImplementation(collect),
-    vi.spyOn(process.stderr, 'write').mockImplementation(collect),
-    vi.spyOn(console, 'log').mockImplementation((part) => void written.push(`${part}\n`)),
-  ];
-  try {
-    const program = new Command('farm').option('-C, --directory <dir>').addCommand(nodeCommand()).addCommand(addNodeCommand());
-    await program.parseAsync(['-C', directory, ...words], { from: 'user' });
-  } finally {
-    for (const spy of spies) spy.mockRestore();
-  }
-  return written.join('');
-}
+const farm = (...words: string[]): Promise<string> => printedBy(directory, words);
 
 describe('farm node list', () => {
   it('shows the nodes of a set', async () => {
@@ -146,9 +129,9 @@ describe('farm node set', () => {
 
   it('gives tags that are set and tags that are added', async () => {
     await farm('node', 'set', 'n1', 'tags=[front, old]', '--tag', 'new', '--untag', 'old');
-    expect(loadFarm(directory).nodes[0]?.tags).toEqual(['front', 'new']);
+    expect(loadFarm(directory).nodes[0]?.tags).toEqual(['front', 'new', 'lab']);
     await farm('node', 'set', 'n1', 'tags=', '--tag', 'last');
-    expect(loadFarm(directory).nodes[0]?.tags).toEqual(['last']);
+    expect(loadFarm(directory).nodes[0]?.tags).toEqual(['last', 'lab']);
   });
 
   it('shows the changes without making them, with --dry-run', async () => {
@@ -307,7 +290,7 @@ describe('farm node import with machines that do not fit', () => {
     'pc1,52:54:00:00:01:01,,,',
     'pc2,52:54:00:00:01:02,10.11.0.13,gpx,',
     'pc3,52:54:00:00:01:01,10.11.0.13,,',
-    'n1,52:54:00:00:00:01,10.11.0.10,,',
+    'n1,52:54:00:00:01:04,,,',
     'pc5,52:54,,,a/b',
     'pc6,52:54:00:00:01:06,192.0.2.7,,a/b',
     'localhost,52:54:00:00:01:07,,,',
@@ -316,7 +299,7 @@ describe('farm node import with machines that do not fit', () => {
   const faults = [
     'hosts.csv:3: pc2: there is no profile gpx (did you mean gpu?); profiles of farm.yaml: default, gpu',
     'hosts.csv:4: pc3: MAC 52:54:00:00:01:01 belongs to pc1 already (hosts.csv:2); change one of the two, or leave it out',
-    'hosts.csv:5: n1: MAC 52:54:00:00:00:01 belongs to n1 already (id 1, 52:54:00:00:00:01, 10.11.0.10); choose another, or change that node in farm.yaml',
+    'hosts.csv:5: n1: name n1 belongs to n1 already (id 1, 52:54:00:00:00:01, 10.11.0.10); choose another, or change that node in farm.yaml',
     'hosts.csv:6: pc5: "52:54" is not a MAC address; write twelve hex digits, e.g. 52:54:00:12:34:56, 52-54-00-12-34-56 or 5254.0012.3456',
     "hosts.csv:7: pc6: 192.0.2.7 is in none of the farm's networks; networks: main 10.11.0.0/16",
     'hosts.csv:7: pc6: "a/b" is not a tag; use letters, digits, dots, hyphens and underscores, at most 63',
@@ -338,7 +321,7 @@ describe('farm node import with machines that do not fit', () => {
   });
 
   it('refuses a list of which nothing is left', async () => {
-    writeFileSync(list, 'name,mac\nn1,52:54:00:00:00:01\n');
+    writeFileSync(list, 'name,mac\nn1,52:54:00:00:01:01\n');
     await expect(farm('node', 'import', list, '--skip')).rejects.toMatchObject({ code: 'node.duplicate' });
   });
 

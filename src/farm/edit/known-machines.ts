@@ -1,0 +1,82 @@
+// Finds the machines of a list that are nodes already, and the values that the list changes.
+import { isDeepStrictEqual } from 'node:util';
+import { cardsIdentity, cardsOf, type Node } from '../config/farm.ts';
+import { identitiesOf } from '../config/fit.ts';
+import { clientIdText } from '../config/identifiers.ts';
+import type { NewNode } from './add-nodes.ts';
+import { type NodeChange, relayPortValue } from './nodes-text.ts';
+
+/** A value that a list changes, by its key in farm.yaml or `name`. */
+export interface Difference {
+  readonly key: string;
+  readonly before: unknown;
+  readonly after: unknown;
+}
+
+/**
+ * Returns the node of each machine that is one: it has an identity of the node, or its name and address with a new card. A name alone is not enough,
+ * because the list of another room may have its own pc1. No node is given to two machines.
+ */
+export function knownMachines(nodes: readonly Node[], machines: readonly NewNode[]): ReadonlyMap<NewNode, Node> {
+  const identities = new Map(nodes.flatMap((node) => identitiesOf(node).map(({ word }) => [word, node] as const)));
+  const names = new Map(nodes.map((node) => [node.name.toLowerCase(), node]));
+  const candidates = machines.map((machine) => {
+    const named = names.get(machine.name?.toLowerCase() ?? '');
+    const [identified] = identitiesOf(machine).flatMap(({ word }) => identities.get(word) ?? []);
+    const seated = named?.address === machine.address ? named : undefined;
+    return { machine, bestFirst: [seated === identified ? seated : undefined, seated, named === identified ? named : undefined, identified] };
+  });
+  const known = new Map<NewNode, Node>();
+  const free = new Set(nodes);
+  for (const rank of [0, 1, 2, 3]) {
+    for (const { machine, bestFirst } of candidates) {
+      const node = bestFirst[rank];
+      if (node !== undefined && !known.has(machine) && free.delete(node)) known.set(machine, node);
+    }
+  }
+  return known;
+}
+
+/** Returns the node with the values that the list has for it, and how they differ. `written` is the node as farm.yaml has it. */
+export function updatedNode(node: Node, written: NodeChange, listed: NewNode): { readonly machine: NewNode; readonly differences: readonly Difference[] } {
+  const { mac: _mac, otherMacs: _otherMacs, ...values } = listed;
+  const { name, id, address, clientId, uuid, relayPort } = node;
+  const present = {
+    ...(clientId === undefined ? {} : { clientId }),
+    ...(uuid === undefined ? {} : { uuid }),
+    ...(relayPort === undefined ? {} : { relayPort }),
+  };
+  // Most formats have one card for a machine, and say nothing about its others.
+  const cards = cardsOf(listed).every((card) => cardsOf(node).includes(card)) ? cardsOf(node) : cardsOf(listed);
+  const machine = {
+    ...present,
+    ...values,
+    ...cardsIdentity(cards),
+    name: listed.name ?? name,
+    id: listed.id ?? id,
+    address: listed.address ?? address,
+    network: undefined,
+  };
+  const before: NodeChange = { ...written, ...valuesOf({ ...node, profile: node.profile.name, network: undefined }), tags: written['tags'] };
+  const differences = Object.entries({ ...valuesOf(machine), ...listed.extra })
+    .filter(([key, after]) => after !== undefined && !isDeepStrictEqual(before[key], after))
+    .map(([key, after]) => ({ key, before: before[key], after }));
+  return { machine, differences };
+}
+
+/** Returns a machine's values by their keys in farm.yaml, in one spelling. */
+function valuesOf(machine: NewNode): NodeChange {
+  const { name, id, address, profile, tags, uuid, clientId, relayPort } = machine;
+  const cards = cardsOf(machine);
+  return {
+    name,
+    id,
+    mac: cards.length > 1 ? cards : cards[0],
+    client_id: clientId === undefined ? undefined : clientIdText(clientId),
+    uuid,
+    relay_port: relayPort === undefined ? undefined : relayPortValue(relayPort),
+    ip: address,
+    profile,
+    tags: tags?.length === 0 ? undefined : tags,
+  };
+}

@@ -1,0 +1,99 @@
+// Brings a list of machines into farm.yaml, for `farm node import`: adds the new ones, and changes those that are nodes.
+import { FarmError } from '../../base/errors.ts';
+import { parseFarm } from '../config/config.ts';
+import type { Farm } from '../config/farm.ts';
+import { type AddedNodes, addedNodes, insertPlanned, type NewNode, type Planned, planNodes } from './add-nodes.ts';
+import { isServed } from './ask-server.ts';
+import { moveKept, refuseToMove } from './change-nodes.ts';
+import { editConfig } from './edit-config.ts';
+import { type Difference, knownMachines, updatedNode } from './known-machines.ts';
+import { changeNodes, nodesAsWritten, renameNodes } from './nodes-text.ts';
+import type { Refusal } from './refusal.ts';
+
+/** A node that the list has too, by its name before the import. */
+export interface KnownNode {
+  readonly name: string;
+  readonly differences: readonly Difference[];
+}
+
+interface Merge {
+  readonly planned: readonly Planned[];
+  readonly known: readonly KnownNode[];
+  readonly refused: readonly Refusal[];
+}
+
+/** Changes farm.yaml, or only says how. `onRefused` gets the machines that do not fit, and throws to change nothing. Throws `config.*`. */
+export async function mergeNodes(
+  directory: string,
+  machines: readonly NewNode[],
+  dryRun: boolean,
+  onRefused: (refused: readonly Refusal[]) => void,
+): Promise<AddedNodes & Omit<Merge, 'planned'>> {
+  const served = await isServed(directory);
+  let merge: Merge = { planned: [], known: [], refused: [] };
+  const edit = (text: string): string => {
+    merge = planMerge(parseFarm(text, directory), text, machines, served);
+    onRefused(merge.refused);
+    return insertPlanned(changedText(text, merge.known), merge.planned);
+  };
+  const edited = await editConfig(directory, edit, dryRun);
+  if (!dryRun) moveKept(directory, newNames(merge.known));
+  return { ...addedNodes(directory, edited, merge.planned), known: merge.known, refused: merge.refused };
+}
+
+/**
+ * Plans as if the known machines left the farm and came back with their new values, so that two can exchange addresses. One whose change is refused keeps
+ * its old values, which another may have counted on: the plan is made again without it.
+ */
+function planMerge(farm: Farm, text: string, machines: readonly NewNode[], served: boolean): Merge {
+  const written = nodesAsWritten(text);
+  const left = new Set(machines);
+  const refused: Refusal[] = [];
+  for (;;) {
+    const nodes = knownMachines(farm.nodes, [...left]);
+    const known = [...nodes].map(([listed, node]) => ({ listed, name: node.name, ...updatedNode(node, Object(written[node.name]), listed) }));
+    // A node that keeps its values goes first, so that the complaint is about the machine that wants them.
+    const returning = new Set([...known].sort((a, b) => Number(claimsAnew(a)) - Number(claimsAnew(b))).map(({ machine }) => machine));
+    const away = new Set(nodes.values());
+    const others = { ...farm, nodes: farm.nodes.filter((node) => !away.has(node)) };
+    const plan = planNodes(others, [...returning, ...[...left].filter((machine) => !nodes.has(machine))]);
+    const names = newNames(known);
+    const count = left.size;
+    for (const { listed, name, machine } of known) {
+      const reasons = plan.refused.get(machine)?.reasons ?? renameFaults(farm.directory, name, names, served);
+      if (reasons.length === 0) continue;
+      refused.push({ place: listed.place, machine: machine.name, reasons });
+      left.delete(listed);
+    }
+    if (left.size < count) continue;
+    return { planned: plan.planned.filter(({ machine }) => !returning.has(machine)), known, refused: [...refused, ...plan.refused.values()] };
+  }
+}
+
+function claimsAnew({ differences }: KnownNode): boolean {
+  return differences.some(({ key }) => ['name', 'id', 'ip', 'mac'].includes(key));
+}
+
+function renameFaults(directory: string, name: string, names: ReadonlyMap<string, string>, served: boolean): readonly FarmError[] {
+  const wanted = names.get(name);
+  if (wanted === undefined) return [];
+  try {
+    refuseToMove(directory, new Map([[name, wanted]]), served, names);
+    return [];
+  } catch (error) {
+    if (!(error instanceof FarmError)) throw error;
+    return [error];
+  }
+}
+
+function newNames(known: readonly KnownNode[]): ReadonlyMap<string, string> {
+  return new Map(known.flatMap(({ name, differences }) => differences.filter(({ key }) => key === 'name').map(({ after }) => [name, String(after)])));
+}
+
+function changedText(text: string, known: readonly KnownNode[]): string {
+  const changes = known.flatMap(({ name, differences }) => {
+    const values = differences.filter(({ key }) => key !== 'name').map(({ key, after }) => [key, after] as const);
+    return values.length === 0 ? [] : [[name, Object.fromEntries(values)] as const];
+  });
+  return renameNodes(changeNodes(text, new Map(changes)), newNames(known));
+}

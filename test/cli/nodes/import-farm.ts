@@ -1,0 +1,38 @@
+// A farm without nodes for each test of a file, into which lists are imported.
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach } from 'vitest';
+import { loadFarm } from '../../../src/farm/config/config.ts';
+import { cardsOf, identityText, type Node } from '../../../src/farm/config/farm.ts';
+import { printedBy } from './printed.ts';
+
+/** Returns a node's name, the last byte of each card or its other identity, its address and its tags. */
+function brief(node: Node): string {
+  const cards = cardsOf(node).map((card) => card.replace('02:00:00:00:00:', ''));
+  return [node.name, cards.join('+') || identityText(node), node.address, ...node.tags].join(' ');
+}
+
+export function importFarm() {
+  let directory = '';
+  const path = (name: string): string => join(directory, name);
+  const write = (name: string, content: string | Buffer): string => {
+    mkdirSync(dirname(path(name)), { recursive: true });
+    writeFileSync(path(name), content);
+    return path(name);
+  };
+  const node = (...words: readonly string[]): Promise<string> => printedBy(directory, ['node', ...words]);
+  beforeEach(() => {
+    directory = mkdtempSync(join(tmpdir(), 'farm-import-'));
+    write('farm.yaml', 'name: lab\nnetworks:\n  main: { interface: eth1, address: 10.0.255.1/16, range: 10.0.9.1-10.0.9.99 }\n');
+  });
+  afterEach(() => rmSync(directory, { recursive: true }));
+  return {
+    path,
+    write,
+    node,
+    take: (list: string | Buffer, ...options: readonly string[]) => node('import', write('list', list), ...options),
+    text: () => readFileSync(path('farm.yaml'), 'utf8'),
+    nodes: () => loadFarm(directory).nodes.map(brief),
+  };
+}
