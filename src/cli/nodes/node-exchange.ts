@@ -13,8 +13,9 @@ import { type KnownNode, mergeNodes } from '../../farm/edit/merge-nodes.ts';
 import { nodesAsWritten } from '../../farm/edit/nodes-text.ts';
 import { inOrder, type Refusal, refusalError, refusalLines } from '../../farm/edit/refusal.ts';
 import { csvColumns } from '../../farm/import/columns.ts';
-import { csvLine } from '../../farm/import/csv.ts';
+import { csvLine } from '../../farm/import/csv-rows.ts';
 import { formatOf, type ImportFormat, importFormats, importNodes } from '../../farm/import/formats.ts';
+import { includesOf, noIncludes } from '../../farm/import/includes.ts';
 import { listText } from '../../farm/import/list-text.ts';
 import { dryRunOption, printDifference } from '../dry-run.ts';
 import { type ExcludeOption, nodesArgument, someOrAll, withExclude } from '../node-sets.ts';
@@ -32,7 +33,7 @@ interface ImportOptions {
 
 export function nodeImport(): Command {
   return new Command('import')
-    .description('add the machines of a list: CSV, YAML, JSON, ISC dhcpd.conf, dnsmasq, Warewulf nodes.conf or ethers')
+    .description('add or update the machines of a list: CSV, YAML, JSON, dhcpd, Kea, dnsmasq, Warewulf, xCAT, FOG or ethers')
     .argument('<file>', '- for standard input')
     .addOption(new Option('--format <format>', 'format of the file (default: recognised by its contents)').choices(importFormats))
     .option('--profile <profile>', 'profile of those that name none')
@@ -43,7 +44,8 @@ export function nodeImport(): Command {
     .action(async (file: string, { format, profile, network, keepAddresses, skip = false, dryRun = false }: ImportOptions, command: Command) => {
       const source = file === '-' ? 'standard input' : basename(file);
       const text = listText(readFileSync(file === '-' ? 0 : file), source);
-      const { nodes, ignored, refused } = importNodes(text, source, format ?? formatOf(text));
+      const { nodes, ignored, notes, refused } = importNodes(text, source, format ?? formatOf(text), file === '-' ? noIncludes : includesOf(file));
+      for (const note of notes) process.stderr.write(`${note}\n`);
       for (const what of ignored) process.stderr.write(`not imported: ${what}\n`);
       if (nodes.length + refused.length === 0)
         throw new FarmError('import.empty', `no machine was found in ${file}`, `say what it is with --format: ${importFormats.join(', ')}`);

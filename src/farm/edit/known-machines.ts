@@ -58,7 +58,7 @@ export function updatedNode(node: Node, written: NodeChange, listed: NewNode): {
     network: undefined,
   };
   const before: NodeChange = { ...written, ...valuesOf({ ...node, profile: node.profile.name, network: undefined }), tags: written['tags'] };
-  const differences = Object.entries({ ...valuesOf(machine), ...listed.extra })
+  const differences = Object.entries({ ...listed.extra, ...valuesOf(machine) })
     .filter(([key, after]) => after !== undefined && !isDeepStrictEqual(before[key], after))
     .map(([key, after]) => ({ key, before: before[key], after }));
   return { machine, differences };

@@ -25,8 +25,8 @@ export function refusalError(refusals: readonly Refusal[], fitting: number): Far
   return new FarmError(codes.size === 1 ? code : 'import.invalid', inOrder(refusals).flatMap(refusalLines).join('\n'), `nothing was imported; ${remedy}`);
 }
 
-/** Sorts refusals by their lines. */
+/** Sorts refusals by their files and lines. */
 export function inOrder(refusals: readonly Refusal[]): readonly Refusal[] {
-  const lineOf = ({ place }: Refusal): number => Number(/:(\d+)$/.exec(place ?? '')?.[1] ?? 0);
-  return [...refusals].sort((a, b) => lineOf(a) - lineOf(b));
+  const { compare } = new Intl.Collator('en', { numeric: true });
+  return [...refusals].sort((a, b) => compare(a.place ?? '', b.place ?? ''));
 }

@@ -1,43 +1,50 @@
 // Finds the heading of a table of machines, and the columns by the names that spreadsheets and other programs give them.
+import { parseMac } from '../../base/addresses.ts';
 
 export const csvColumns = ['name', 'id', 'mac', 'ip', 'profile', 'tags', 'uuid', 'client_id'] as const;
-export type Column = (typeof csvColumns)[number];
+/** FOG's export has the groups of a host in `associations`. */
+const knownColumns = [...csvColumns, 'associations'] as const;
+export type Column = (typeof knownColumns)[number];
 
-/** Headings in small letters, without blanks and signs. */
-const headings: Readonly<Record<Column, readonly string[]>> = {
-  name: ['name', 'hostname', 'host', 'computername', 'computer', 'nodename', 'node', 'machinename', 'devicename', 'clientname', 'pcname', 'dnsname', 'fqdn'],
-  id: ['id'],
-  mac: ['mac', 'macaddress', 'macaddr', 'hwaddr', 'hwaddress', 'hardwareaddress', 'ethernetaddress', 'physicaladdress'],
-  ip: ['ip', 'address', 'ipaddress', 'ipaddr', 'ipv4', 'ipv4address', 'fixedaddress'],
-  profile: ['profile'],
-  tags: ['tags'],
-  uuid: ['uuid', 'guid', 'smbiosguid', 'smbiosuuid', 'systemuuid', 'biosuuid'],
-  client_id: ['clientid'],
+/** Headings in small letters, without accents, blanks and signs. */
+const headings: Readonly<Record<Column, RegExp>> = {
+  name: /^(?:(?:host|computer|node)(?:name)?|(?:machine|device|client|pc|dns|osdcomputer|rechner)?name|rechner|fqdn|nom|nombre|nome)$/,
+  id: /^id$/,
+  mac: /^(?:(?:pri|primary|admin|pxe|boot|host|lan|ethernet|wired|adresse|direccion)?mac(?:s|id|add?r(?:ess(?:es?)?)?)?|(?:hw|hardware|ethernet|physical)addr(?:ess)?)$/,
+  ip: /^(?:(?:primary|admin|pxe|host|lan|static|adresse|direccion)?ip(?:v4)?(?:add?r(?:esse?)?)?|(?:fixed)?address)$/,
+  profile: /^profile$/,
+  tags: /^tags$/,
+  uuid: /^(?:smbios|system|bios)?[ug]uid$/,
+  client_id: /^clientid$/,
+  associations: /^associations$/,
 };
+
+function wordOf(heading: string): string {
+  return heading
+    .toLowerCase()
+    .normalize('NFD')
+    .replace(/[([].*/, '')
+    .replace(/[\s\p{M}_#*:.'-]/gu, '');
+}
 
 /** Returns the column that a heading means: `MAC Address`, `IP (room 1, left)`, `#node`. */
 function columnOf(heading: string): Column | undefined {
-  const word = heading
-    .toLowerCase()
-    .replace(/\(.*/, '')
-    .replace(/[\s_#*:.-]/g, '');
-  return csvColumns.find((column) => headings[column].includes(word));
+  const word = wordOf(heading);
+  return knownColumns.find((column) => headings[column].test(word));
 }
 
-/**
- * Returns the column of each heading. Two headings may mean the same: the first one has the values, but a column `Node` often has numbers only, and
- * gives way to any other name.
- */
+/** Headings that give way to others of the same column, the weakest last: `Name` and `Address` may be a person's, and `Node` often has numbers only. */
+const vague = ['address', 'name', 'nom', 'nombre', 'nome', 'node'];
+
+/** Returns the column of each heading. Among headings that mean the same, the first exact one has the values. */
 export function columnsOf(cells: readonly string[]): readonly (Column | undefined)[] {
-  const found = cells.map(columnOf);
-  const isNumber = (index: number): boolean => /^\W*node\W*$/i.test(cells[index] ?? '');
-  const names = found.flatMap((column, index) => (column === 'name' ? [index] : []));
-  const name = names.find((index) => !isNumber(index)) ?? names[0];
-  return found.map((column, index) => (column === undefined || index !== (column === 'name' ? name : found.indexOf(column)) ? undefined : column));
+  const found = cells.map((cell) => ({ column: columnOf(cell), rank: vague.indexOf(wordOf(cell)) }));
+  const bestFirst = [...found].sort((a, b) => a.rank - b.rank);
+  return found.map((each) => (bestFirst.find(({ column }) => column === each.column) === each ? each.column : undefined));
 }
 
 /** The line of the heading, counted from 0, and the character between the cells. */
-interface Heading {
+export interface Heading {
   readonly index: number;
   readonly separator: string;
 }
@@ -45,16 +52,19 @@ interface Heading {
 /** A title, an empty line and a date may stand above the heading. */
 const headingWithin = 20;
 
-/** Finds the first line that names a column to know machines by. The separator is the one that gives the most known columns: others may stand inside a heading. */
+/**
+ * Finds the line above the first machine that names a column to know machines by. Line and separator are those that give the most known columns:
+ * a title may be "MAC addresses", and other separators may stand inside a heading.
+ */
 export function findHeading(lines: readonly string[], separators: readonly string[]): Heading | undefined {
-  for (const [index, line] of lines.slice(0, headingWithin).entries()) {
-    const [best] = separators
-      .map((separator) => ({ index, separator, columns: line.split(separator).map((cell) => columnOf(cell.replaceAll('"', ''))) }))
-      .filter(({ columns }) => columns.some((column) => column === 'mac' || column === 'uuid' || column === 'client_id'))
-      .sort((a, b) => countKnown(b.columns) - countKnown(a.columns));
-    if (best !== undefined) return best;
-  }
-  return undefined;
+  const top = lines.slice(0, headingWithin).map((line) => line.replaceAll('"', ''));
+  const end = top.findIndex((line) => !line.startsWith('#') && line.split(/[\s,;|]/).some((word) => parseMac(word) !== undefined));
+  const [best] = (end < 0 ? top : top.slice(0, end))
+    .flatMap((line, index) => separators.map((separator) => ({ index, separator, columns: line.split(separator).map(columnOf) })))
+    .filter(({ columns }) => columns.some((column) => column === 'mac' || column === 'uuid' || column === 'client_id'))
+    .filter(({ index, columns }) => columns.length > 1 || top[index]?.startsWith('#') !== true)
+    .sort((a, b) => countKnown(b.columns) - countKnown(a.columns) || b.index - a.index);
+  return best;
 }
 
 function countKnown(columns: readonly unknown[]): number {

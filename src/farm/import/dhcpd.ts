@@ -1,128 +1,115 @@
-// Reads machines from a dhcpd.conf(5) of ISC: every `host` declaration, at any depth.
-
-import { parseIpv4 } from '../../base/addresses.ts';
+// Reads machines from a dhcpd.conf(5) of ISC and the files that it includes: every `host` declaration, at any depth.
+import { type Mac, parseMac } from '../../base/addresses.ts';
 import { nameShape } from '../config/farm.ts';
-import { hostName, type Imported, importedAddress, importedMac, invalid, MachineList } from './imported.ts';
+import { parseClientId } from '../config/identifiers.ts';
+import { dhcpdStatements, type Statement, type Token } from './dhcpd-syntax.ts';
+import { hostName, type Imported, importedAddress, importedMac, looksLikeAddress, MachineList, paddedHex, tagNames, wrongValue } from './imported.ts';
+import type { ReadIncluded } from './includes.ts';
 
-interface Token {
-  readonly text: string;
-  readonly line: number;
-  readonly isString: boolean;
+/** A `host` or a `subclass`. */
+interface Declaration extends Statement {
+  readonly place: string;
+  /** False if it or a group around it denies booting. */
+  readonly mayBoot: boolean;
 }
 
-/** A statement: its words, and the statements in its braces. */
-interface Statement {
-  readonly words: readonly Token[];
-  readonly inner: readonly Statement[] | undefined;
-}
-
-/** The deepest nesting of groups, subnets and pools that is read. */
-const deepest = 32;
-
-export function importDhcpd(text: string, source: string): Imported {
-  const reader = new Reader(tokens(text, source), source);
+export function importDhcpd(text: string, source: string, included: ReadIncluded): Imported {
   const list = new MachineList();
-  const visit = (statements: readonly Statement[]): void => {
-    for (const statement of statements) {
-      const [first, second] = statement.words;
-      const place = `${source}:${first?.line ?? 0}`;
-      const keyword = first === undefined ? '' : keywordOf(first);
-      if (keyword === 'include') list.ignored.push(`${place}: include ${second?.text ?? ''}; import that file too`);
-      if (keyword === 'host' && statement.inner !== undefined) {
-        addHost(list, second?.text ?? '', statement.inner, place);
-      } else if (statement.inner !== undefined) visit(statement.inner);
-    }
+  const hosts: Declaration[] = [];
+  const subclasses: Declaration[] = [];
+  const visit = (statement: Statement, file: string, mayBoot: boolean): void => {
+    const { words, inner = [] } = statement;
+    const place = `${file}:${words[0]?.line ?? 0}`;
+    const keyword = keywordOf(words[0]);
+    const declaration = { ...statement, place, mayBoot: keyword === 'host' || keyword === 'group' ? (bootingIn(inner) ?? mayBoot) : mayBoot };
+    if (keyword === 'include') included(list, { path: words[1]?.text ?? '', place }, (body, name) => visitFile(body, name, mayBoot));
+    else if (keyword === 'subclass') subclasses.push(declaration);
+    else if (statement.inner !== undefined && [keyword, keywordOf(words.at(-2))].includes('host')) hosts.push(declaration);
+    else for (const each of inner) visit(each, file, declaration.mayBoot);
   };
-  visit(reader.statements(0));
+  const visitFile = (body: string, file: string, mayBoot: boolean): void => {
+    for (const statement of dhcpdStatements(body, file)) visit(statement, file, mayBoot);
+  };
+  visitFile(text, source, true);
+  const classes = classesOf(list, subclasses, hosts);
+  for (const host of hosts) addHost(list, host, classes);
   return list;
 }
 
 /** Returns a keyword in small letters: dhcpd does not tell them from capitals. */
-function keywordOf({ text, isString }: Token): string {
-  return isString ? '' : text.toLowerCase();
+function keywordOf(token: Token | undefined): string {
+  return token === undefined || token.isString ? '' : token.text.toLowerCase();
 }
 
-function addHost(list: MachineList, name: string, inner: readonly Statement[], place: string): void {
-  const { ignored } = list;
-  const find = (...start: readonly string[]): readonly Token[] | undefined =>
-    inner.find(({ words }) => start.every((word, index) => words[index] !== undefined && keywordOf(words[index]) === word))?.words.slice(start.length);
-  if (find('deny', 'booting') !== undefined || find('ignore', 'booting') !== undefined) {
-    ignored.push(`${place}: host ${name}, a machine to be ignored`);
+/** Returns the words behind `start` of the first statement that begins so. */
+function wordsBehind(statements: Statement['inner'], ...start: readonly string[]): readonly Token[] | undefined {
+  const found = statements?.find(({ words }) => start.every((word, index) => keywordOf(words[index]) === word));
+  return found?.words.slice(start.length).filter(({ text }) => text !== ',' && text !== '=');
+}
+
+function bootingIn(statements: readonly Statement[]): boolean | undefined {
+  const verb = ['deny', 'ignore', 'allow'].find((each) => wordsBehind(statements, each, 'booting') !== undefined);
+  return verb === undefined ? undefined : verb === 'allow';
+}
+
+function hardwareOf({ inner }: Statement): string | undefined {
+  return wordsBehind(inner, 'hardware', 'ethernet')?.[0]?.text;
+}
+
+/** Returns the classes that `subclass "name" 1:MAC` puts hosts in. A member without a `host` becomes a note: its class may be one of banned machines. */
+function classesOf(list: MachineList, subclasses: readonly Declaration[], hosts: readonly Declaration[]): ReadonlyMap<Mac | undefined, readonly string[]> {
+  const classes = new Map(hosts.map((host): [Mac | undefined, string[]] => [parseMac(hardwareOf(host) ?? ''), []]));
+  for (const { words, place } of subclasses) {
+    const [, name = '', data = ''] = words.map(({ text }) => text);
+    const card = parseMac(paddedHex(data));
+    if (card === undefined) continue;
+    if (classes.has(card)) classes.get(card)?.push(name);
+    else list.ignored.push(`${place}: ${card} of class ${name}, which is no host; to make it a node: farm add-node ${card}`);
+  }
+  return classes;
+}
+
+function addHost(list: MachineList, host: Declaration, classes: ReadonlyMap<Mac | undefined, readonly string[]>): void {
+  const { words, inner = [], place, mayBoot } = host;
+  const name = words.at(-1)?.text ?? '';
+  const unended = [host, ...inner].flatMap((statement) => statement.words.filter(beginsStatement));
+  if (unended.length > 0) {
+    list.refused.push({ place, machine: name, reasons: unended.map(({ text, line }) => wrongValue(`a ; is missing before ${text}`, `see line ${line}`)) });
     return;
   }
-  const hardware = find('hardware', 'ethernet')?.[0];
-  if (hardware === undefined) {
-    ignored.push(`${place}: host ${name}, which has no hardware ethernet`);
+  const hardware = hardwareOf(host);
+  const clientId = hardware === undefined ? clientIdOf(wordsBehind(inner, 'option', 'dhcp-client-identifier')?.[0]) : undefined;
+  if (!mayBoot || (hardware ?? clientId) === undefined) {
+    list.ignored.push(`${place}: host ${name}, ${mayBoot ? 'which has no hardware ethernet' : 'a machine to be ignored'}`);
     return;
   }
-  const fixed =
-    find('fixed-address')
-      ?.map(({ text }) => text)
-      .filter((text) => text !== ',') ?? [];
-  const [address, ...others] = fixed.filter((each) => parseIpv4(each) !== undefined);
+  const fixed = wordsBehind(inner, 'fixed-address')?.map(({ text }) => text) ?? [];
+  const [address, ...others] = fixed.filter(looksLikeAddress);
   if (fixed.length > 0 && address === undefined)
-    ignored.push(`${place}: fixed-address ${fixed.join(', ')} of host ${name}: it is a name, so an address is chosen`);
-  if (others.length > 0) ignored.push(`${place}: further addresses of host ${name}: ${others.join(', ')}`);
-  const option = find('option', 'host-name')?.[0];
+    list.ignored.push(`${place}: fixed-address ${fixed.join(', ')} of host ${name}: it is a name, so an address is chosen`);
+  if (others.length > 0) list.ignored.push(`${place}: further addresses of host ${name}: ${others.join(', ')}`);
+  const option = wordsBehind(inner, 'option', 'host-name')?.[0];
   // The host name that clients get may be any text.
   const given = option?.isString === true && nameShape.test(hostName(option.text)) ? option.text : name;
   list.add(place, name, (value) => ({
     name: list.hostName(place, given),
-    mac: value(hardware.text, importedMac),
+    mac: value(hardware, importedMac),
+    clientId,
     address: value(address, importedAddress),
+    tags: tagNames(classes.get(parseMac(hardware ?? '')) ?? []),
   }));
 }
 
-function tokens(text: string, source: string): readonly Token[] {
-  const found: Token[] = [];
-  let line = 1;
-  for (const [part] of text.matchAll(/\n|#[^\n]*|[^\S\n]+|"(?:[^"\\\n]|\\.)*"|[{};,]|[^\s{};,"#]+|"/g)) {
-    if (part === '\n') line++;
-    else if (part === '"') throw invalid(`${source}:${line}`, 'a quote is not closed');
-    else if (part.startsWith('"')) found.push({ text: part.slice(1, -1), line, isString: true });
-    else if (!part.startsWith('#') && part.trim() !== '') found.push({ text: part, line, isString: false });
-  }
-  return found;
+/** Returns true for a word in the middle of a statement that can only begin one. */
+function beginsStatement(word: Token, index: number, words: readonly Token[]): boolean {
+  const pair = `${keywordOf(word)} ${keywordOf(words[index + 1])}`;
+  return index > 0 && index < words.length - 1 && /^(?:host |fixed-address |hardware ethernet$|deny booting$)/.test(pair);
 }
 
-class Reader {
-  private readonly all: readonly Token[];
-  private readonly source: string;
-  private at = 0;
-
-  constructor(all: readonly Token[], source: string) {
-    this.all = all;
-    this.source = source;
-  }
-
-  /** Reads statements up to the closing brace, or to the end of the file at depth 0. */
-  statements(depth: number): readonly Statement[] {
-    const list: Statement[] = [];
-    let words: Token[] = [];
-    for (let token = this.all[this.at]; token !== undefined; token = this.all[this.at]) {
-      this.at++;
-      if (token.isString || !'{};'.includes(token.text)) words.push(token);
-      else if (token.text === ';') {
-        list.push({ words, inner: undefined });
-        words = [];
-      } else if (token.text === '{') {
-        if (depth === deepest) throw invalid(`${this.source}:${token.line}`, 'braces are nested too deeply');
-        list.push({ words, inner: this.statements(depth + 1) });
-        words = [];
-      } else {
-        this.checkEnd(token, words, depth);
-        return list;
-      }
-    }
-    if (depth > 0 || words.length > 0)
-      throw invalid(`${this.source}:${this.all.at(-1)?.line ?? 1}`, depth > 0 ? 'a { is not closed' : 'the last statement has no ;');
-    return list;
-  }
-
-  /** Refuses a closing brace that has no partner, or a statement before it that has no end: dhcpd would not start with such a file. */
-  private checkEnd(brace: Token, words: readonly Token[], depth: number): void {
-    if (depth === 0) throw invalid(`${this.source}:${brace.line}`, 'a } that closes nothing');
-    const last = words.at(-1);
-    if (last !== undefined) throw invalid(`${this.source}:${last.line}`, `a ; is missing after ${words.map(({ text }) => text).join(' ')}`);
-  }
+/** Reads a client id: hex digits with colons, or a text with octal escapes. */
+function clientIdOf(token: Token | undefined): Buffer | undefined {
+  if (token === undefined) return undefined;
+  if (!token.isString) return parseClientId(paddedHex(token.text));
+  const text = token.text.replace(/\\([0-7]{1,3})|\\(["\\])/g, (_all, octal: string, sign?: string) => sign ?? String.fromCharCode(Number.parseInt(octal, 8)));
+  return parseClientId(Buffer.from(text, 'latin1').toString('hex'));
 }

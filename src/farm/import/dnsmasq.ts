@@ -1,35 +1,62 @@
 // Reads machines from the dhcp-host lines of dnsmasq(8), or from its --dhcp-hostsfile, which has the values alone.
-import { parseIpv4 } from '../../base/addresses.ts';
 import { parseClientId } from '../config/identifiers.ts';
-import { type Imported, importedMac, MachineList, tagNames } from './imported.ts';
+import { type Imported, importedAddress, importedMac, looksLikeAddress, MachineList, paddedHex, tagNames } from './imported.ts';
+import type { ReadIncluded } from './includes.ts';
 
-export function importDnsmasq(text: string, source: string): Imported {
+export function importDnsmasq(text: string, source: string, included: ReadIncluded): Imported {
   const list = new MachineList();
-  const isConfiguration = /^\s*(?:--)?[a-z][a-z0-9-]*\s*=/m.test(text); // a hosts file has values alone
-  for (const [index, raw] of text.split('\n').entries()) {
-    const line = raw.replace(/(^|\s)#.*$/, '').trim();
-    const place = `${source}:${index + 1}`;
-    const [, value = isConfiguration ? '' : line] = /^(?:--)?dhcp-host\s*=\s*(.*)$/.exec(line) ?? [];
-    if (value === '') {
-      if (/^(?:--)?(?:conf-file|conf-dir|dhcp-hostsfile|dhcp-hostsdir)\b/.test(line)) list.ignored.push(`${place}: ${line}; import that too`);
-      continue;
+  const readOption = (line: string, place: string): void => {
+    const [, option = '', value = ''] = /^(?:--)?([a-z-]+)(?:\s*=\s*(.*))?$/.exec(line) ?? [];
+    const [path = '', ...endings] = fieldsOf(value);
+    if (option === 'dhcp-host') addHost(list, value, place);
+    else if (option === 'read-ethers') list.ignored.push(`${place}: read-ethers; import /etc/ethers too`);
+    else if (/^(?:conf-|dhcp-hosts)(?:file|dir)$/.test(option) && path !== '') {
+      included(list, { path, place, once: true, takes: (name) => isRead(name, endings) }, (body, file) => readFile(body, file, option.startsWith('conf-')));
     }
-    addHost(list, value, place);
-  }
+  };
+  const readFile = (body: string, file: string, hasOptions: boolean): void => {
+    for (const [index, raw] of body.split('\n').entries()) {
+      const line = raw.replace(/(^|\s)#.*$/, '').trim();
+      if (hasOptions) readOption(line, `${file}:${index + 1}`);
+      else if (line !== '') addHost(list, line, `${file}:${index + 1}`);
+    }
+  };
+  readFile(text, source, /^\s*(?:--)?[a-z][a-z0-9-]*\s*=/m.test(text));
   return list;
+}
+
+/** Returns true for a file of a directory that dnsmasq reads. `*.conf` asks for an ending, and `.bak` leaves one out. */
+function isRead(name: string, endings: readonly string[]): boolean {
+  const wanted = endings.filter((ending) => ending.startsWith('*'));
+  if (/^\.|~$|^#.*#$/.test(name) || endings.some((ending) => name.endsWith(ending))) return false;
+  return wanted.length === 0 || wanted.some((ending) => name.endsWith(ending.slice(1)));
+}
+
+function fieldsOf(value: string): readonly string[] {
+  return value
+    .replaceAll('"', '')
+    .split(',')
+    .map((field) => field.trim())
+    .filter((field) => field !== '');
+}
+
+/** Returns true for a line of a hosts file, which has a MAC address and at most one name. A table without a heading has more, or empty cells. */
+export function isHostsLine(line: string): boolean {
+  const fields = fieldsOf(line.replace(/\s#.*/, ''));
+  return !/["|;]|,,/.test(line) && fields.some((field) => isMac(field) || field.startsWith('id:')) && fields.filter(isName).length <= 1;
 }
 
 function addHost(list: MachineList, value: string, place: string): void {
   const { ignored } = list;
-  const fields = value.split(',').map((field) => field.trim());
+  const fields = fieldsOf(value);
   if (fields.includes('ignore')) {
     ignored.push(`${place}: ${value}, a machine to be ignored`);
     return;
   }
-  const cards = fields.map((field) => field.replace(/^0?1-/, '')).filter(isMac); // the prefix 1- means Ethernet
+  const cards = fields.filter(isMac).map((field) => field.replace(/^0?1-(?=.*:)/, '')); // the prefix 1- means Ethernet
   const clientText = fields.find((field) => field.startsWith('id:') && field !== 'id:*')?.slice(3);
   const clientId = clientText === undefined ? undefined : clientIdOf(clientText);
-  const address = fields.map(parseIpv4).find((each) => each !== undefined);
+  const address = fields.find(looksLikeAddress);
   const tags = tagNames(fields.filter((field) => /^(?:set|net):/.test(field)).map((field) => field.slice(4)));
   const name = fields.find(isName);
   if (cards.length === 0 && clientId === undefined) {
@@ -42,23 +69,23 @@ function addHost(list: MachineList, value: string, place: string): void {
     mac: read(card, importedMac),
     otherMacs: others.flatMap((other) => read(other, importedMac) ?? []),
     clientId,
-    address,
+    address: read(address, importedAddress),
     tags,
   }));
 }
 
 /** Reads a client id as dnsmasq does: hex digits if there is a colon, and else text. */
 function clientIdOf(text: string): Buffer | undefined {
-  const hex = text.includes(':') ? parseClientId(text.replace(/(?<![0-9a-f])[0-9a-f](?![0-9a-f])/gi, '0$&')) : undefined;
+  const hex = text.includes(':') ? parseClientId(paddedHex(text)) : undefined;
   return hex ?? parseClientId(`text:${text}`);
 }
 
 /** Returns true for a host name, which may begin with a digit: neither an address nor a lease time. */
 function isName(field: string): boolean {
-  return /^[a-z0-9][a-z0-9._-]*$/i.test(field) && !/^(?:infinite|\d+[smhdw]?|[\d.]+)$/i.test(field);
+  return !/[:[]/.test(field) && !isMac(field) && !looksLikeAddress(field) && !/^(?:infinite|ignore|\d+[smhdw]?|[\d.]+)$/i.test(field);
 }
 
 /** Returns true for a whole MAC address. An address with wildcards (`52:54:*:*:*:*`) is for many machines. */
 function isMac(field: string): boolean {
-  return /^(?:[0-9a-f]{1,2}:){5}[0-9a-f]{1,2}$/i.test(field);
+  return /^(?:0?1-)?(?:[0-9a-f]{1,2}[:-]){5}[0-9a-f]{1,2}$/i.test(field);
 }

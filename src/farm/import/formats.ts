@@ -1,41 +1,57 @@
 // Recognises the format of a list of machines, and reads it: `farm node import`.
 import { hasHeading, importCsv } from './csv.ts';
 import { importDhcpd } from './dhcpd.ts';
-import { importDnsmasq } from './dnsmasq.ts';
-import { importEthers, isEthersLine } from './ethers.ts';
+import { importDnsmasq, isHostsLine } from './dnsmasq.ts';
+import { importEthers, isEthersHeading, isEthersLine } from './ethers.ts';
 import type { Imported } from './imported.ts';
-import { importWarewulf, importYaml } from './yaml.ts';
+import { noIncludes, type ReadIncluded } from './includes.ts';
+import { importKea } from './kea.ts';
+import { importWarewulf } from './warewulf.ts';
+import { importXcat } from './xcat.ts';
+import { importYaml } from './yaml.ts';
 
 const readers = {
   csv: importCsv,
   yaml: importYaml,
-  json: importYaml,
+  json: (text: string, source: string) => importYaml(text.replace(/^[ \t]*\/\/.*/gm, ''), source),
   dhcpd: importDhcpd,
   dnsmasq: importDnsmasq,
   warewulf: importWarewulf,
   ethers: importEthers,
+  kea: importKea,
+  xcat: importXcat,
 } as const;
 export type ImportFormat = keyof typeof readers;
-export const importFormats = ['csv', 'yaml', 'json', 'dhcpd', 'dnsmasq', 'warewulf', 'ethers'] as const satisfies readonly ImportFormat[];
+export const importFormats = ['csv', 'yaml', 'json', 'dhcpd', 'dnsmasq', 'warewulf', 'ethers', 'kea', 'xcat'] as const satisfies readonly ImportFormat[];
 
 /** Reads a list. Messages call it `source`. Throws `import.invalid`. */
-export function importNodes(text: string, source: string, format: ImportFormat): Imported {
-  return readers[format](text, source);
+export function importNodes(text: string, source: string, format: ImportFormat, included: ReadIncluded = noIncludes): Imported {
+  return readers[format](text, source, included);
 }
+
+/** Marks of formats in a text without comment lines. The first that is found counts. */
+const marks: readonly (readonly [ImportFormat, RegExp])[] = [
+  ['kea', /"(?:Dhcp[46]|subnet4|hw-address)"\s*:|<\?include/],
+  ['json', /^\s*[{[]/],
+  ['dnsmasq', /^[ \t]*(?:--)?(?:dhcp-[a-z-]+|conf-file|conf-dir)\s*=/m],
+  ['dhcpd', /\bhardware\s+ethernet\s+\S+\s*;|^[ \t]*(?:host\s+\S+\s*\{|authoritative\s*;|(?:include|subclass)\s+"|subnet\s+\S+\s+netmask\s)/im],
+  ['warewulf', /^(?:nodeprofiles|[ \t]+network devices):/m],
+  ['xcat', /^[ \t]*(?:Object name: |(?:\S+:[ \t]+)?(?:objtype|mac)[ \t]*=)/m],
+  ['yaml', /^nodes:|^[ \t]*- (?:\{ *)?[\w-]+: /m], // a list under `mac:` looks like a table
+];
 
 /** Returns the format that a list seems to have. */
 export function formatOf(text: string): ImportFormat {
-  if (/^\s*[{[]/.test(text)) return 'json';
-  if (/^\s*(?:--)?dhcp-[a-z-]+\s*=/m.test(text)) return 'dnsmasq';
-  if (/\bhost\s+\S+\s*\{[^}]*hardware\s+ethernet/i.test(text)) return 'dhcpd';
-  if (/^\s*(?:authoritative\s*;|include\s+"[^"]*"\s*;|subnet\s+\S+\s+netmask\s)/im.test(text)) return 'dhcpd';
-  if (/^nodeprofiles:/m.test(text) || /^\s+network devices:/m.test(text)) return 'warewulf';
-  if (/^nodes:/m.test(text)) return 'yaml'; // a list under `mac:` looks like a table
-  if (hasHeading(text)) return 'csv';
-  const first = text.split('\n').find((line) => !/^\s*(?:#|$)/.test(line)) ?? '';
+  if (/^"?#node"?,.*\bdisable\b/m.test(text)) return 'xcat';
+  const lines = text.split('\n').filter((line) => !/^\s*(?:#|\/\/|$)/.test(line));
+  const bare = lines.join('\n');
+  const [marked] = marks.find(([, mark]) => mark.test(bare)) ?? [];
+  if (marked !== undefined) return marked;
+  const [first = ''] = lines;
+  // A comment above ethers may name its columns, which any number of tabs keeps apart.
   if (isEthersLine(first)) return 'ethers';
-  // A hosts file of dnsmasq has the values of dhcp-host alone.
-  if (/(?:^|,)\s*(?:[0-9a-f]{1,2}:){5}[0-9a-f]{1,2}\s*,|,\s*(?:[0-9a-f]{1,2}:){5}[0-9a-f]{1,2}\s*$/i.test(first)) return 'dnsmasq';
-  if (/^\s*(?:nodes:|[a-z][\w-]*:\s*(?:\{|$))/im.test(text)) return 'yaml';
-  return 'csv';
+  if (hasHeading(text)) return 'csv';
+  if (isEthersHeading(first)) return 'ethers';
+  if (isHostsLine(first)) return 'dnsmasq';
+  return /^\s*[a-z][\w-]*:(?:\s*\{|\s*$| +\S+$)/im.test(bare) ? 'yaml' : 'csv';
 }

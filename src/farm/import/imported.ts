@@ -9,11 +9,13 @@ export interface Imported {
   readonly nodes: readonly NewNode[];
   /** Parts of the list that farm cannot use, in sentences with the line or name. */
   readonly ignored: readonly string[];
+  /** Choices that were made in reading the list, which people should check. */
+  readonly notes: readonly string[];
   /** Machines with a value that cannot be understood. */
   readonly refused: readonly Refusal[];
 }
 
-/** A machine as a list has it. Every value may be missing. */
+/** A machine as a list has it. Every value may be missing; without `mac` the first of `otherMacs` is its first card. */
 export type ListedNode = { readonly [Key in keyof NewNode]: NewNode[Key] | undefined };
 
 /** Reads one value of a machine. A wrong value gives undefined and is remembered, so that all faults of a machine are told at once. */
@@ -23,6 +25,7 @@ export type ReadValue = <Value>(text: string | undefined, read: (text: string) =
 export class MachineList implements Imported {
   readonly nodes: NewNode[] = [];
   readonly ignored: string[] = [];
+  readonly notes: string[] = [];
   readonly refused: Refusal[] = [];
 
   /** Adds the machine that `read` returns, unless one of its values is wrong. A machine without anything to know it by becomes a note. */
@@ -59,9 +62,9 @@ export class MachineList implements Imported {
   }
 
   private take(place: string, name: string | undefined, { mac: card, otherMacs = [], clientId, uuid, relayPort, extra, ...others }: ListedNode): void {
-    const isPlaceholder = card !== undefined && isNoCard(card);
+    const cards = [...new Set([...(card === undefined ? [] : [card]), ...otherMacs])];
     const identity = {
-      ...cardsIdentity([...(card === undefined ? [] : [card]), ...otherMacs].filter((each) => !isNoCard(each))),
+      ...cardsIdentity(cards.filter((each) => !isNoCard(each))),
       ...(clientId === undefined ? {} : { clientId }),
       ...(uuid === undefined ? {} : { uuid }),
       ...(relayPort === undefined ? {} : { relayPort }),
@@ -70,7 +73,7 @@ export class MachineList implements Imported {
       this.nodes.push({ ...others, ...identity, ...(extra === undefined ? {} : { extra }), place });
       return;
     }
-    this.ignored.push(`${place}: ${name ?? 'a machine'}, ${isPlaceholder ? `whose MAC address ${card} is a placeholder` : 'which has no MAC address'}`);
+    this.ignored.push(`${place}: ${name ?? 'a machine'}, ${cards.length > 0 ? `whose MAC address ${cards[0]} is a placeholder` : 'which has no MAC address'}`);
   }
 }
 
@@ -83,6 +86,25 @@ function isNoCard(card: Mac): boolean {
 export function importedMac(text: string): Mac {
   const address = parseMac(text);
   return address !== undefined && isNoCard(address) ? address : mac(text);
+}
+
+/** Splits a cell that may have several MAC addresses. xCAT writes the host name of a card behind `!`. */
+export function cardTexts(cell: string): readonly string[] {
+  return (cell.match(/[^|,;\n]+/g) ?? []).flatMap((part) => {
+    const text = part.replace(/!.*/, '').trim();
+    const words = text.match(/[^\s/]+/g) ?? [];
+    return words.every((word) => parseMac(word) !== undefined) ? words : [text];
+  });
+}
+
+/** Gives two digits to each byte of 1:a:2b. */
+export function paddedHex(text: string): string {
+  return text.replace(/(?<![0-9a-f])[0-9a-f](?![0-9a-f])/gi, '0$&');
+}
+
+/** Returns true for a word that is meant as an IPv4 address, though it may be a wrong one. */
+export function looksLikeAddress(text: string): boolean {
+  return /^\d+\.\d*\.[\d./]*$/.test(text);
 }
 
 export function importedAddress(text: string): Ipv4 {
@@ -113,7 +135,7 @@ export function hostName(text: string): string {
 
 /** Makes tags of any texts, of at most 63 characters each. A text without a letter or digit gives none. */
 export function tagNames(texts: readonly string[]): readonly string[] {
-  return texts
+  const tags = texts
     .map((text) =>
       text
         .replace(/[^a-z0-9_-]+/gi, '-')
@@ -121,4 +143,5 @@ export function tagNames(texts: readonly string[]): readonly string[] {
         .slice(0, 63),
     )
     .filter((tag) => tag !== '');
+  return [...new Set(tags)];
 }

@@ -9,7 +9,12 @@ export function listText(bytes: Buffer, source: string): string {
   const whole = decoded(bytes);
   const text = whole.endsWith('\x1a') ? whole.slice(0, -1) : whole; // DOS ends a text with Ctrl-Z
   if (text.includes('\0')) throw invalid(source, 'it is a binary file, not a list');
-  return text.replace(/\r\n?/g, '\n').replace(/[^\P{Cc}\t\n\f\v]/gu, '\ufffd');
+  return printable(text.replace(/\r\n?/g, '\n'));
+}
+
+/** Replaces the characters that control a terminal: messages quote the values of a list. */
+export function printable(text: string): string {
+  return text.replace(/[^\P{Cc}\t\n\f\v]/gu, '\ufffd');
 }
 
 /** Decodes by the byte-order mark. Without one a text that is not UTF-8 is taken for that of a Windows program. */

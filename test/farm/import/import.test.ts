@@ -53,7 +53,7 @@ class "foo" { match if substring (option vendor-class-identifier, 0, 4) = "SUNW"
   });
 
   it('reports the parts that are left out', () => {
-    expect(read(text).ignored.join('\n')).toMatch(/further addresses of host ncd1: 10\.6\.5\.7[\s\S]*fantasia\.example\.com[\s\S]*nocard[\s\S]*more\.conf/);
+    expect(read(text).ignored.join('\n')).toMatch(/more\.conf[\s\S]*further addresses of host ncd1: 10\.6\.5\.7[\s\S]*fantasia\.example\.com[\s\S]*nocard/);
   });
 
   it.each([
@@ -241,9 +241,9 @@ describe('a table of a spreadsheet', () => {
       ['list:2: the name k\u00fcche 1, which is no host name; the machine is called kuche-1'],
     ],
   ])('with %s gives its machine', (_, file, machine, notes) => {
-    const { nodes, ignored, refused } = imported(typeof file === 'string' ? bytes(file) : file);
-    expect(brief({ nodes, ignored, refused })).toEqual([machine]);
-    expect([ignored, refused]).toEqual([notes, []]);
+    const list = imported(typeof file === 'string' ? bytes(file) : file);
+    expect(brief(list)).toEqual([machine]);
+    expect([list.ignored, list.refused]).toEqual([notes, []]);
   });
 
   it('has the line of a row below cells with several lines', () => {
@@ -296,10 +296,10 @@ describe('a short list', () => {
     ['a YAML list', 'yaml', 'nodes:\n- name: 007\n  mac: 525400000001\n', [['007', '52:54:00:00:00:01']], []],
     [
       'the table `mac` of xCAT',
-      'csv',
+      'xcat',
       '#node,interface,mac,comments,disable\n"a1","eno1","52:54:00:00:00:01!a1|52:54:00:00:00:09!*NOIP*",,\n"a2","eno1","52:54:00:00:00:02",,"1"\n',
       [pair[0]],
-      ['column interface', 'column comments', 'column disable', 'list:3: a2, which is disabled'],
+      ['list:3: a2, which is disabled', 'attributes interface'],
     ],
   ])('%s is recognised and read', (_, format, text, machines, notes) => {
     expect(formatOf(text)).toBe(format);

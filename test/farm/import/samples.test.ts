@@ -28,10 +28,9 @@ describe('importing', () => {
       'lab03 00:1e:c9:3a:00:03 10.5.0.13',
       'lab04 00:1e:c9:3a:00:04 -',
       'lab05 00:1e:c9:3a:00:05 10.5.0.15',
+      'byclient id tape-robot 10.5.0.98',
     ]);
-    expect(ignored.join('\n')).toMatch(
-      /lab04[\s\S]*lab05: 10\.5\.2\.15[\s\S]*printer-3rd_floor, a machine to be ignored[\s\S]*tokenring[\s\S]*byclient[\s\S]*guests\.conf/,
-    );
+    expect(ignored.join('\n')).toMatch(/guests\.conf[\s\S]*lab04[\s\S]*lab05: 10\.5\.2\.15[\s\S]*printer-3rd_floor, a machine to be ignored[\s\S]*tokenring/);
   });
 
   it('the dnsmasq.conf of a school gives all its machines', () => {
@@ -48,7 +47,7 @@ describe('importing', () => {
       'pc07 80:ee:73:10:00:07 192.168.67.17',
       'pc08 80:ee:73:10:00:08 - old',
     ]);
-    expect(ignored.join('\n')).toMatch(/\*:\*[\s\S]*pc09[\s\S]*10:00:0a,ignore[\s\S]*conf-dir/);
+    expect(ignored.join('\n')).toMatch(/\*:\*[\s\S]*pc09[\s\S]*10:00:0a,ignore[\s\S]*dnsmasq\.d/);
   });
 
   it('the nodes.conf of a cluster gives all its machines', () => {
@@ -141,7 +140,7 @@ dhcp-host=tag:known,00:08:00:00:5b:0b,pi,infinite
       undefined,
     ],
     ['dnsmasq lines that mark machines', 'dnsmasq', 'dhcp-mac=set:phone,80:ee:73:*:*:*\ndhcp-mac=set:tv,80:ee:73:00:00:01\n', [], undefined],
-    ['dnsmasq lines that name a hosts file', 'dnsmasq', 'domain=lan\ndhcp-hostsfile=/etc/pcs\n', [], /^x:2: dhcp-hostsfile=\/etc\/pcs; import that too$/],
+    ['dnsmasq lines that name a hosts file', 'dnsmasq', 'domain=lan\ndhcp-hostsfile=/etc/pcs\n', [], /^x:2: the included \/etc\/pcs; import that too$/],
     [
       'dhcpd.conf with capitals and machines that must not boot',
       'dhcpd',
@@ -156,20 +155,20 @@ dhcp-host=tag:known,00:08:00:00:5b:0b,pi,infinite
       ['kuche 80:ee:73:00:00:01 -', '10-0-1-2 80:ee:73:00:00:02 -'],
       /^x:1: the name k\u00fcche, .* is called kuche\nx:2: the name 10\.0\.1\.2, .* is called 10-0-1-2$/,
     ],
-    ['dhcpd.conf that has its machines elsewhere', 'dhcpd', 'Authoritative;\ninclude "/etc/pcs";\n', [], /^x:2: include \/etc\/pcs; import that file too$/],
+    ['dhcpd.conf that has its machines elsewhere', 'dhcpd', 'Authoritative;\ninclude "/etc/pcs";\n', [], /^x:2: the included \/etc\/pcs; import that too$/],
     [
       'nodes.conf of Warewulf 4.1, where `default` marks a device',
       'warewulf',
       'nodeprofiles: {}\nnodes:\n  a:\n    network devices:\n      lan: { hwaddr: "80:ee:73:00:00:01", ipaddr: 10.9.1.1, default: false }\n      pxe: { hwaddr: "80:ee:73:00:00:02", ipaddr: 10.0.1.1, default: true }\n',
       ['a 80:ee:73:00:00:02 10.0.1.1'],
-      /^x: a: network device lan$/,
+      /^x:3: a: network device lan$/,
     ],
     [
       'nodes.conf of Warewulf whose profiles name the primary network, and with a prefix length',
       'warewulf',
       'nodeprofiles:\n  all: { primary network: pxe }\nnodes:\n  a:\n    profiles: [all]\n    network devices:\n      lan: { hwaddr: "80:ee:73:00:00:01" }\n      pxe: { hwaddr: "80:ee:73:00:00:02", ipcidr: 10.0.1.1/16 }\n',
       ['a 80:ee:73:00:00:02 10.0.1.1 all'],
-      /^x: a: network device lan$/,
+      /^x:4: a: network device lan$/,
     ],
     [
       'nodes.conf of Warewulf with a bond',

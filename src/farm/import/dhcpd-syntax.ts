@@ -1,0 +1,76 @@
+// Splits a dhcpd.conf(5) of ISC into statements.
+import { invalid } from './imported.ts';
+
+export interface Token {
+  readonly text: string;
+  readonly line: number;
+  readonly isString: boolean;
+}
+
+/** A statement: its words, and the statements in its braces. */
+export interface Statement {
+  readonly words: readonly Token[];
+  readonly inner: readonly Statement[] | undefined;
+}
+
+/** The deepest nesting of groups, subnets and pools that is read. */
+const deepest = 32;
+
+/** Throws `import.invalid` with the line at which dhcpd would stop, too. */
+export function dhcpdStatements(text: string, source: string): readonly Statement[] {
+  return new Reader(tokens(text, source), source).statements(0);
+}
+
+function tokens(text: string, source: string): readonly Token[] {
+  const found: Token[] = [];
+  let line = 1;
+  for (const [part] of text.matchAll(/\n|#[^\n]*|[^\S\n]+|"(?:[^"\\\n]|\\.)*"|[{};,]|[^\s{};,"#]+|"/g)) {
+    if (part === '\n') line++;
+    else if (part === '"') throw invalid(`${source}:${line}`, 'a quote is not closed');
+    else if (part.startsWith('"')) found.push({ text: part.slice(1, -1), line, isString: true });
+    else if (!part.startsWith('#') && part.trim() !== '') found.push({ text: part, line, isString: false });
+  }
+  return found;
+}
+
+class Reader {
+  private readonly all: readonly Token[];
+  private readonly source: string;
+  private at = 0;
+
+  constructor(all: readonly Token[], source: string) {
+    this.all = all;
+    this.source = source;
+  }
+
+  /** Reads statements up to the closing brace, or to the end of the file at depth 0. */
+  statements(depth: number): readonly Statement[] {
+    const list: Statement[] = [];
+    let words: Token[] = [];
+    for (let token = this.all[this.at]; token !== undefined; token = this.all[this.at]) {
+      this.at++;
+      if (token.isString || !'{};'.includes(token.text)) words.push(token);
+      else if (token.text === ';') {
+        list.push({ words, inner: undefined });
+        words = [];
+      } else if (token.text === '{') {
+        if (depth === deepest) throw invalid(`${this.source}:${token.line}`, 'braces are nested too deeply');
+        list.push({ words, inner: this.statements(depth + 1) });
+        words = [];
+      } else {
+        this.checkEnd(token, words, depth);
+        return list;
+      }
+    }
+    if (depth > 0 || words.length > 0)
+      throw invalid(`${this.source}:${this.all.at(-1)?.line ?? 1}`, depth > 0 ? 'a { is not closed' : 'the last statement has no ;');
+    return list;
+  }
+
+  /** Refuses a closing brace that has no partner, or a statement before it that has no end: dhcpd would not start with such a file. */
+  private checkEnd(brace: Token, words: readonly Token[], depth: number): void {
+    if (depth === 0) throw invalid(`${this.source}:${brace.line}`, 'a } that closes nothing');
+    const last = words.at(-1);
+    if (last !== undefined) throw invalid(`${this.source}:${last.line}`, `a ; is missing after ${words.map(({ text }) => text).join(' ')}`);
+  }
+}

@@ -1,0 +1,63 @@
+// Reads the objects of xCAT with their attributes: from stanzas (xcatstanzafile(5)), the output of lsdef, or that of tabdump.
+import { csvRows } from './csv-rows.ts';
+import { invalid, type MachineList } from './imported.ts';
+
+export interface XcatObject {
+  readonly name: string;
+  /** File and line of the stanza, or of the row that has the MAC address. */
+  readonly place: string;
+  readonly attributes: Map<string, string>;
+}
+
+/** Returns an object for each name in the tables, which follow each other with their headings. */
+export function tableObjects(text: string, source: string, list: MachineList): readonly XcatObject[] {
+  const objects = new Map<string, XcatObject>();
+  let heading: readonly string[] = [];
+  for (const row of csvRows(text, { index: 0, separator: ',' }, source)) {
+    const cells = row.cells.map((cell) => cell.trim());
+    const [name = ''] = cells;
+    const place = `${source}:${row.line}`;
+    if (name === '#node' || (name.startsWith('#') && cells.includes('disable'))) heading = cells;
+    if (name === '' || name.startsWith('#') || heading[0] !== '#node') continue;
+    const values = new Map(heading.map((key, index) => [key, cells[index] ?? ''] as const).filter(([key, value]) => key !== '#node' && value !== ''));
+    if (/^(?:1|yes)$/i.test(values.get('disable') ?? '')) {
+      list.ignored.push(`${place}: ${name}, which is disabled`);
+      continue;
+    }
+    const before = objects.get(name);
+    if (values.has('mac') && before?.attributes.has('mac') === true) throw invalid(place, `${name} has a row already (${before.place})`);
+    objects.set(name, { name, place: values.has('mac') ? place : (before?.place ?? place), attributes: new Map([...(before?.attributes ?? []), ...values]) });
+  }
+  return [...objects.values()];
+}
+
+/** Returns an object for each stanza. A stanza `default-node` has values for the nodes below it. */
+export function stanzaObjects(text: string, source: string): readonly XcatObject[] {
+  const objects: XcatObject[] = [];
+  for (const [index, raw] of text.split('\n').entries()) {
+    const line = raw.trim();
+    if (line === '' || line.startsWith('#')) continue;
+    const place = `${source}:${index + 1}`;
+    // lsdef -c repeats the name before each attribute.
+    const [, owner, key, value = ''] = /^(?:([^\s:=]+):\s+)?([^\s:=]+)\s*=\s*(.*)$/.exec(line) ?? [];
+    const [, heading] = /^Object name:\s*(\S+)$/.exec(line) ?? /^([^\s=]+)\s*:$/.exec(line) ?? [];
+    const name = heading ?? (owner === objects.at(-1)?.name ? undefined : owner);
+    if (name !== undefined) objects.push({ name, place, attributes: new Map() });
+    const object = objects.at(-1);
+    if (object === undefined || (heading ?? key) === undefined) throw invalid(place, 'expected a name with a colon, and attribute=value in the lines below it');
+    if (key !== undefined && value !== '') object.attributes.set(key, value.replace(/^"(.*)"$/, '$1'));
+  }
+  return withDefaults(objects);
+}
+
+function withDefaults(objects: readonly XcatObject[]): readonly XcatObject[] {
+  const defaults = new Map<string, ReadonlyMap<string, string>>();
+  return objects.flatMap((object) => {
+    const { name, attributes } = object;
+    if (name.startsWith('default-')) {
+      defaults.set(name, attributes);
+      return [];
+    }
+    return { ...object, attributes: new Map([...(defaults.get(`default-${attributes.get('objtype') ?? 'node'}`) ?? []), ...attributes]) };
+  });
+}
