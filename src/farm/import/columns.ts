@@ -33,12 +33,15 @@ function columnOf(heading: string): Column | undefined {
   return knownColumns.find((column) => headings[column].test(word));
 }
 
-/** Headings that give way to others of the same column, the weakest last: `Name` and `Address` may be a person's, and `Node` often has numbers only. */
-const vague = ['address', 'name', 'nom', 'nombre', 'nome', 'node'];
+/** Returns a higher number for a heading that gives way to others: `Name` and `Address` may be a person's, and `Node` often has numbers only. */
+function vagueness(heading: string): number {
+  const word = wordOf(heading);
+  return word === 'node' ? 2 : Number(/^(?:address|name|nom|nombre|nome|host|computer|rechner)$/.test(word));
+}
 
 /** Returns the column of each heading. Among headings that mean the same, the first exact one has the values. */
 export function columnsOf(cells: readonly string[]): readonly (Column | undefined)[] {
-  const found = cells.map((cell) => ({ column: columnOf(cell), rank: vague.indexOf(wordOf(cell)) }));
+  const found = cells.map((cell) => ({ column: columnOf(cell), rank: vagueness(cell) }));
   const bestFirst = [...found].sort((a, b) => a.rank - b.rank);
   return found.map((each) => (bestFirst.find(({ column }) => column === each.column) === each ? each.column : undefined));
 }

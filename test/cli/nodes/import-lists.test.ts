@@ -22,6 +22,7 @@ const tables: readonly Case[] = [
   ['a merged name', `name,mac,ip\nada,${one},10.0.0.1\n,${two},`, [ada, 'n2 02 10.0.9.1'], `list:3: ${two} has no name`],
   ['a title and no heading', `The cellar;;\nada;${one};10.0.0.1`, [ada], 'list:2: there is no heading'],
   ['an id with a decimal point', `id,mac\n7.0,${one}`, ['n7 01 10.0.9.1']],
+  ['a column of models', `Name,Computer,MAC,IP\nada,Tower,${one},10.0.0.1`, [ada], 'column Computer'],
   ['a repeated heading', `name,mac,ip\nada,${one},10.0.0.1\nname,mac,ip\n`, [ada]],
   ['a Markdown table', `| name | mac | ip |\n|---|---|---|\n| ada | ${one} | 10.0.0.1 |`, [ada]],
   ['blanks before quotes', `"name", "mac", "ip"\n"ada", "${one}", "10.0.0.1"`, [ada]],
