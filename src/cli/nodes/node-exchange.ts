@@ -9,7 +9,7 @@ import { configFile } from '../../farm/config/directory.ts';
 import { cardsOf, type Node } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import { clientIdText } from '../../farm/config/identifiers.ts';
-import { type KnownNode, mergeNodes } from '../../farm/edit/merge-nodes.ts';
+import { type KnownNode, mergeNodes, newNames } from '../../farm/edit/merge-nodes.ts';
 import { nodesAsWritten } from '../../farm/edit/nodes-text.ts';
 import { inOrder, type Refusal, refusalError, refusalLines } from '../../farm/edit/refusal.ts';
 import { csvColumns } from '../../farm/import/columns.ts';
@@ -21,6 +21,7 @@ import { dryRunOption, printDifference } from '../dry-run.ts';
 import { type ExcludeOption, nodesArgument, someOrAll, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 import { printAdded } from './added-nodes.ts';
+import { warnOfOldNames } from './old-names.ts';
 
 interface ImportOptions {
   readonly format?: ImportFormat;
@@ -44,11 +45,16 @@ export function nodeImport(): Command {
     .action(async (file: string, { format, profile, network, keepAddresses, skip = false, dryRun = false }: ImportOptions, command: Command) => {
       const source = file === '-' ? 'standard input' : basename(file);
       const text = listText(readFileSync(file === '-' ? 0 : file), source);
-      const { nodes, ignored, notes, refused } = importNodes(text, source, format ?? formatOf(text), file === '-' ? noIncludes : includesOf(file));
+      const read = format ?? formatOf(text);
+      const { nodes, ignored, notes, refused } = importNodes(text, source, read, file === '-' ? noIncludes : includesOf(file));
       for (const note of notes) process.stderr.write(`${note}\n`);
       for (const what of ignored) process.stderr.write(`not imported: ${what}\n`);
       if (nodes.length + refused.length === 0)
-        throw new FarmError('import.empty', `no machine was found in ${file}`, `say what it is with --format: ${importFormats.join(', ')}`);
+        throw new FarmError(
+          'import.empty',
+          `no machine was found in ${source}`,
+          `it was read as ${read}; name another format with --format: ${importFormats.join(', ')}`,
+        );
       const wanted = nodes.map((node) => ({
         ...node,
         profile: node.profile ?? profile,
@@ -63,6 +69,7 @@ export function nodeImport(): Command {
       printSkipped([...refused, ...edited.refused]);
       if (dryRun) return printDifference(edited);
       printKnown(edited.known);
+      warnOfOldNames(directory, newNames(edited.known));
       printAdded(directory, edited);
     });
 }

@@ -9,6 +9,7 @@ import { chosenNodes, type ExcludeOption, nodesArgument, withExclude } from '../
 import { farmDirectory, several } from '../options.ts';
 import { warnOfFaults } from '../overlay-faults.ts';
 import { table } from '../text.ts';
+import { warnOfOldNames } from './old-names.ts';
 
 interface ChangeOptions extends ExcludeOption {
   readonly dryRun?: boolean;
@@ -29,7 +30,7 @@ export function nodeSet(): Command {
     .option('--untag <tag>', 'take a tag away', several, [])
     .option(...dryRunOption)
     .action(async (words: string[], { tag, untag, dryRun, ...exclude }: SetOptions, command: Command) => {
-      const isAssignment = (word: string): boolean => /^[a-z_]+=/.test(word);
+      const isAssignment = (word: string): boolean => /^(?:[a-z_]+|vars(?:\.[\w-]+)+)=/.test(word);
       const sets = words.filter((word) => !isAssignment(word));
       const values = assignments(words.filter(isAssignment));
       if (sets.length === 0) throw new FarmError('usage', 'which nodes?', 'write them before the values: farm node set n[1-4] profile=gpu');
@@ -51,7 +52,7 @@ function assignments(words: readonly string[]): NodeChange {
       const key = word.slice(0, at);
       const text = word.slice(at + 1);
       if (key === 'name') throw new FarmError('usage', 'a name is not set', 'farm node rename OLD NEW');
-      return [key, text === '' ? undefined : valueFromText(key, text)];
+      return [key, text === '' ? undefined : valueFromText(key.replace(/\..*/, ''), text)];
     }),
   );
 }
@@ -65,6 +66,7 @@ export function nodeRename(): Command {
       const edited = await nameNodes(directory, chosenNodes(exclude, [set]), to, dryRun === true);
       if (dryRun === true) return printDifference(edited);
       process.stdout.write(table([...edited.names].map(([from, now]) => [from, '->', now])));
+      warnOfOldNames(directory, edited.names);
       warnOfFaults(directory, edited);
     });
 }

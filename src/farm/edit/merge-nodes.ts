@@ -86,7 +86,8 @@ function renameFaults(directory: string, name: string, names: ReadonlyMap<string
   }
 }
 
-function newNames(known: readonly KnownNode[]): ReadonlyMap<string, string> {
+/** Returns the new names of nodes by their old ones. */
+export function newNames(known: readonly KnownNode[]): ReadonlyMap<string, string> {
   return new Map(known.flatMap(({ name, differences }) => differences.filter(({ key }) => key === 'name').map(({ after }) => [name, String(after)])));
 }
 

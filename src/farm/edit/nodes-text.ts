@@ -86,7 +86,7 @@ interface Place {
   readonly end: number;
 }
 
-/** New values of a node by their keys in farm.yaml; `undefined` removes the key. */
+/** New values of a node by their keys in farm.yaml, or by paths such as `vars.room`; `undefined` removes the key. */
 export type NodeChange = Readonly<Record<string, unknown>>;
 
 /** Returns `text`, a farm.yaml without errors, with other values for the nodes of `changes`. Comments stay, also in the nodes' own lines. */
@@ -96,11 +96,23 @@ export function changeNodes(text: string, changes: ReadonlyMap<string, NodeChang
     return rewritten(block, (document) => {
       const own = keyOf(document) ?? name;
       for (const [key, value] of Object.entries(change)) {
-        if (value === undefined) document.deleteIn([own, key]);
-        else document.setIn([own, key], nodeOf(document, key, document.getIn([own, key], true), value));
+        const path = [own, ...key.split('.')];
+        requireMaps(document, path);
+        if (value !== undefined) document.setIn(path, nodeOf(document, key, document.getIn(path, true), value));
+        else if (document.hasIn(path)) document.deleteIn(path);
       }
     });
   });
+}
+
+/** Refuses a path below a node that leads through a plain value, a list, or an alias, which other nodes share. */
+function requireMaps(document: Document, path: readonly unknown[]): void {
+  for (let length = 2; length < path.length; length++) {
+    const above = document.getIn(path.slice(0, length), true);
+    if (above === undefined || isMap(above)) continue;
+    const key = path.slice(1, length).join('.');
+    throw new FarmError('node.value', `${key} of ${path[0]} has no names of its own`, `set it as a whole: '${key}={ name: value }'`);
+  }
 }
 
 /** Keys whose values need quotes: bare digits are a number to YAML, and digits with colons are a number in base 60 to YAML 1.1. */

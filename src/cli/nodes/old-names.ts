@@ -1,0 +1,19 @@
+// Tells which files of the overlays a renamed node no longer gets, because their tag has its old name.
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { overlayDirectory } from '../../farm/config/directory.ts';
+
+/** `names` has the new name of each node by its old one. */
+export function warnOfOldNames(directory: string, names: ReadonlyMap<string, string>): void {
+  const visit = (parent: string): void => {
+    for (const entry of readdirSync(parent, { withFileTypes: true })) {
+      const path = join(parent, entry.name);
+      const [, old = ''] = /\$\$HOST=([^$.]+)/.exec(entry.name) ?? [];
+      const now = names.get(old) ?? old;
+      if (now !== old) process.stderr.write(`${path} is for the name ${old}: rename it if ${now} is to get it\n`);
+      if (entry.isDirectory()) visit(path);
+    }
+  };
+  const overlays = overlayDirectory(directory);
+  if (names.size > 0 && existsSync(overlays)) visit(overlays);
+}

@@ -1,0 +1,30 @@
+// Single vars of a node, and its files in the overlays when it gets another name.
+import { beforeEach, expect, it } from 'vitest';
+import { importFarm } from './import-farm.ts';
+
+const lab = importFarm();
+beforeEach(async () => {
+  await lab.take('020000000001 ada');
+});
+
+it('one of the vars is set and removed, and the others stay', async () => {
+  await lab.node('set', 'ada', 'vars.gone.too=', 'vars.seat=007', 'vars.loud=true');
+  await lab.node('set', 'ada', 'vars.cards.ib0=10.20.0.1', 'vars.loud=');
+  expect(lab.text()).toContain('vars: { seat: "007", cards: { ib0: 10.20.0.1 } }');
+});
+
+it('no name is set below a plain value', async () => {
+  await lab.node('set', 'ada', 'vars.seat=7');
+  await expect(lab.node('set', 'ada', 'vars.seat.row=1')).rejects.toThrow('vars.seat of ada has no names of its own');
+});
+
+it.each([
+  ['farm node rename', () => lab.node('rename', 'ada', 'eve')],
+  ['farm node import', () => lab.take('020000000001 eve')],
+])('%s names the files of the overlays that have the old name', async (_command, rename) => {
+  const path = lab.write('overlays/root/etc/note$$HOST=ada$$', '');
+  lab.write('overlays/root/etc/note$$HOST=adam$$', '');
+  const said = await rename();
+  expect(said).toContain(`${path} is for the name ada: rename it if eve is to get it`);
+  expect(said).not.toContain('adam');
+});
