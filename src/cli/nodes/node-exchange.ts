@@ -7,18 +7,21 @@ import { FarmError } from '../../base/errors.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { configFile } from '../../farm/config/directory.ts';
 import { cardsOf, type Node } from '../../farm/config/farm.ts';
+import { foldNames } from '../../farm/config/host-range.ts';
 import { clientIdText } from '../../farm/config/identifiers.ts';
-import { addNodes } from '../../farm/edit/add-nodes.ts';
+import { type KnownNode, mergeNodes, newNames } from '../../farm/edit/merge-nodes.ts';
 import { nodesAsWritten } from '../../farm/edit/nodes-text.ts';
 import { inOrder, type Refusal, refusalError, refusalLines } from '../../farm/edit/refusal.ts';
 import { csvColumns } from '../../farm/import/columns.ts';
-import { csvLine } from '../../farm/import/csv.ts';
+import { csvLine } from '../../farm/import/csv-rows.ts';
 import { formatOf, type ImportFormat, importFormats, importNodes } from '../../farm/import/formats.ts';
+import { includesOf, noIncludes } from '../../farm/import/includes.ts';
 import { listText } from '../../farm/import/list-text.ts';
 import { dryRunOption, printDifference } from '../dry-run.ts';
 import { type ExcludeOption, nodesArgument, someOrAll, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 import { printAdded } from './added-nodes.ts';
+import { warnOfOldNames } from './old-names.ts';
 
 interface ImportOptions {
   readonly format?: ImportFormat;
@@ -31,7 +34,7 @@ interface ImportOptions {
 
 export function nodeImport(): Command {
   return new Command('import')
-    .description('add the machines of a list: CSV, YAML, JSON, ISC dhcpd.conf, dnsmasq, Warewulf nodes.conf or ethers')
+    .description('add or update the machines of a list: CSV, YAML, JSON, dhcpd, Kea, dnsmasq, Warewulf, xCAT, FOG or ethers')
     .argument('<file>', '- for standard input')
     .addOption(new Option('--format <format>', 'format of the file (default: recognised by its contents)').choices(importFormats))
     .option('--profile <profile>', 'profile of those that name none')
@@ -42,10 +45,16 @@ export function nodeImport(): Command {
     .action(async (file: string, { format, profile, network, keepAddresses, skip = false, dryRun = false }: ImportOptions, command: Command) => {
       const source = file === '-' ? 'standard input' : basename(file);
       const text = listText(readFileSync(file === '-' ? 0 : file), source);
-      const { nodes, ignored, refused } = importNodes(text, source, format ?? formatOf(text));
+      const read = format ?? formatOf(text);
+      const { nodes, ignored, notes, refused } = importNodes(text, source, read, file === '-' ? noIncludes : includesOf(file));
+      for (const note of notes) process.stderr.write(`${note}\n`);
       for (const what of ignored) process.stderr.write(`not imported: ${what}\n`);
       if (nodes.length + refused.length === 0)
-        throw new FarmError('import.empty', `no machine was found in ${file}`, `say what it is with --format: ${importFormats.join(', ')}`);
+        throw new FarmError(
+          'import.empty',
+          `no machine was found in ${source}`,
+          `it was read as ${read}; name another format with --format: ${importFormats.join(', ')}`,
+        );
       const wanted = nodes.map((node) => ({
         ...node,
         profile: node.profile ?? profile,
@@ -53,14 +62,30 @@ export function nodeImport(): Command {
         network: node.address === undefined || !keepAddresses ? network : undefined,
       }));
       const directory = farmDirectory(command);
-      const edited = await addNodes(directory, wanted, dryRun, (unfit) => {
+      const edited = await mergeNodes(directory, wanted, dryRun, (unfit) => {
         const all = [...refused, ...unfit];
         if (all.length > 0 && (!skip || unfit.length === nodes.length)) throw refusalError(all, nodes.length - unfit.length);
       });
       printSkipped([...refused, ...edited.refused]);
-      if (dryRun) printDifference(edited);
-      else printAdded(directory, edited);
+      if (dryRun) return printDifference(edited);
+      printKnown(edited.known);
+      warnOfOldNames(directory, newNames(edited.known));
+      printAdded(directory, edited);
     });
+}
+
+function printKnown(known: readonly KnownNode[]): void {
+  const same = known.filter(({ differences }) => differences.length === 0).map(({ name }) => name);
+  if (same.length > 0) console.log(`unchanged: ${foldNames(same)}`);
+  for (const { name, differences } of known) {
+    const changes = differences.map(({ key, before, after }) => `${key} ${valueText(before)} -> ${valueText(after)}`);
+    if (changes.length > 0) console.log(`${name}: ${changes.join(', ')}`);
+  }
+}
+
+function valueText(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(valueText).join(', ')}]`;
+  return typeof value === 'object' ? JSON.stringify(value) : String(value ?? '(none)');
 }
 
 function printSkipped(refused: readonly Refusal[]): void {

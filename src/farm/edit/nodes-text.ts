@@ -3,7 +3,7 @@ import { type Document, isMap, isNode, isScalar, parse, parseDocument, Scalar, v
 import type { Ipv4, Mac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { AliasError, keepSpelling, plainValue } from '../../base/yaml-value.ts';
-import { cardsOf, type NodeIdentity } from '../config/farm.ts';
+import { cardsOf, type NodeIdentity, type RelayPort } from '../config/farm.ts';
 import { bytesText, clientIdText } from '../config/identifiers.ts';
 import { readNodeLines } from '../config/node-lines.ts';
 import { keepVarsSpelling } from '../config/vars.ts';
@@ -60,6 +60,11 @@ function entryText({ name, id, clientId, uuid, relayPort, address, profile, tags
   return `${wordText(name)}: { ${fields.join(', ')} }`;
 }
 
+/** Returns a port as the value of `relay_port`. */
+export function relayPortValue(port: RelayPort): NodeChange {
+  return Object.fromEntries(Object.entries(port).map(([key, value]) => [key, Buffer.isBuffer(value) ? bytesText(value) : value]));
+}
+
 function macsText(macs: readonly Mac[]): string {
   const quoted = macs.map((mac) => `"${mac}"`).join(', ');
   return macs.length === 1 ? quoted : `[${quoted}]`;
@@ -81,7 +86,7 @@ interface Place {
   readonly end: number;
 }
 
-/** New values of a node by their keys in farm.yaml; `undefined` removes the key. */
+/** New values of a node by their keys in farm.yaml, or by paths such as `vars.room`; `undefined` removes the key. */
 export type NodeChange = Readonly<Record<string, unknown>>;
 
 /** Returns `text`, a farm.yaml without errors, with other values for the nodes of `changes`. Comments stay, also in the nodes' own lines. */
@@ -91,11 +96,23 @@ export function changeNodes(text: string, changes: ReadonlyMap<string, NodeChang
     return rewritten(block, (document) => {
       const own = keyOf(document) ?? name;
       for (const [key, value] of Object.entries(change)) {
-        if (value === undefined) document.deleteIn([own, key]);
-        else document.setIn([own, key], nodeOf(document, key, document.getIn([own, key], true), value));
+        const path = [own, ...key.split('.')];
+        requireMaps(document, path);
+        if (value !== undefined) document.setIn(path, nodeOf(document, key, document.getIn(path, true), value));
+        else if (document.hasIn(path)) document.deleteIn(path);
       }
     });
   });
+}
+
+/** Refuses a path below a node that leads through a plain value, a list, or an alias, which other nodes share. */
+function requireMaps(document: Document, path: readonly unknown[]): void {
+  for (let length = 2; length < path.length; length++) {
+    const above = document.getIn(path.slice(0, length), true);
+    if (above === undefined || isMap(above)) continue;
+    const key = path.slice(1, length).join('.');
+    throw new FarmError('node.value', `${key} of ${path[0]} has no names of its own`, `set it as a whole: '${key}={ name: value }'`);
+  }
 }
 
 /** Keys whose values need quotes: bare digits are a number to YAML, and digits with colons are a number in base 60 to YAML 1.1. */
@@ -144,6 +161,7 @@ export function removeNodes(text: string, names: readonly string[]): string {
 
 /** Replaces the lines of each node by the result of `edit`, or removes them if that is undefined. */
 function edited(text: string, names: readonly string[], edit: (block: string, name: string) => string | undefined): string {
+  if (names.length === 0) return text;
   const places = placesOf(text);
   const found = names.map((name) => {
     const place = places.get(name);
