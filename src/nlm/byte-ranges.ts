@@ -49,16 +49,6 @@ function firstEndingAt(held: readonly HeldRange[], byte: bigint): number {
   return low;
 }
 
-/** Returns the first of `held` that conflicts with the range of another owner. Two shared ranges never conflict. */
-export function conflict(held: readonly HeldRange[], range: Range, exclusive: boolean): HeldRange | undefined {
-  for (let index = firstEndingAt(held, range.start); index < held.length; index += 1) {
-    const other = held[index];
-    if (other === undefined || other.start > range.end) return undefined;
-    if (exclusive || other.exclusive) return other;
-  }
-  return undefined;
-}
-
 /** Returns the parts of `held` that are in `range`. */
 export function within(held: readonly HeldRange[], range: Range): readonly HeldRange[] {
   const parts: HeldRange[] = [];
@@ -74,8 +64,15 @@ export function within(held: readonly HeldRange[], range: Range): readonly HeldR
   return parts;
 }
 
-/** Returns `held` after `range` was locked as `kind`, or cleared if that is undefined. Neighbouring ranges of the same kind are joined. */
-export function withRange(held: readonly HeldRange[], range: Range, kind: 'shared' | 'exclusive' | undefined): readonly HeldRange[] {
+/** The way a range is locked; undefined if it is cleared. */
+export type LockKind = 'shared' | 'exclusive' | undefined;
+
+/** Returns the splice of `held` that locks or clears `range`. Neighbouring ranges of the same kind are joined. */
+export function replacement(
+  held: readonly HeldRange[],
+  range: Range,
+  kind: LockKind,
+): { readonly from: number; readonly count: number; readonly by: readonly HeldRange[] } {
   const from = firstEndingAt(held, range.start - 1n);
   let to = from;
   for (let other = held[to]; other !== undefined && other.start <= range.end + 1n; other = held[to]) to += 1;
@@ -92,7 +89,7 @@ export function withRange(held: readonly HeldRange[], range: Range, kind: 'share
   const rest = touching.filter((other) => !joins(other));
   const before = rest.flatMap((other) => (other.start < range.start ? [{ ...other, end: least(other.end, range.start - 1n) }] : []));
   const after = rest.flatMap((other) => (other.end > range.end ? [{ ...other, start: most(other.start, range.end + 1n) }] : []));
-  return [...held.slice(0, from), ...before, ...(kind === undefined ? [] : [set]), ...after, ...held.slice(to)];
+  return { from, count: to - from, by: [...before, ...(kind === undefined ? [] : [set]), ...after] };
 }
 
 function least(one: bigint, other: bigint): bigint {

@@ -1,24 +1,24 @@
 // The table of all locks: which owner has locked which bytes of a file, and which requests wait. C702 11.2, fcntl(2).
+
 import type { Ipv4 } from '../base/addresses.ts';
-import { type HeldRange, overlap, within, withRange } from './byte-ranges.ts';
+import { type HeldRange, type LockKind, overlap } from './byte-ranges.ts';
+import { HeldLocks } from './held-locks.ts';
 import {
   type Conflict,
   defaultLockLimits,
   type FileIdentity,
   type Grant,
-  keyOf,
   type LockLimits,
   type LockOutcome,
   type LockOwner,
   type LockRequest,
-  type OwnerLocks,
-  obstacle,
+  sameOwner,
   sameRequest,
   type Waiter,
 } from './lock.ts';
 
 interface FileLocks<Callback> {
-  readonly owners: Map<string, OwnerLocks>;
+  readonly locks: HeldLocks;
   /** Requests that wait, in the order in which they came. */
   waiting: Waiter<Callback>[];
   /** Locks that were granted after waiting, and whose clients have not confirmed them yet. */
@@ -55,12 +55,12 @@ export class LockTable<Callback> {
   /** Returns the lock of another owner that conflicts with a request; undefined if there is none. */
   test(wanted: LockRequest): Conflict | undefined {
     const file = this.files.get(wanted.file);
-    return file === undefined ? undefined : obstacle(file.owners, wanted);
+    return file === undefined ? undefined : file.locks.obstacle(wanted);
   }
 
   /** Locks a range. If that is impossible and there is a `callback`, the request waits. A repeated request replaces the one that waits or was just granted. */
   lock(wanted: LockRequest, callback?: Callback): { readonly outcome: LockOutcome; readonly grants: readonly Grant<Callback>[] } {
-    const file = this.files.get(wanted.file) ?? { owners: new Map(), waiting: [], grants: [] };
+    const file = this.files.get(wanted.file) ?? { locks: new HeldLocks(), waiting: [], grants: [] };
     this.files.set(wanted.file, file);
     this.settleOverlapping(file, wanted);
     const outcome = this.tryLock(file, wanted, callback);
@@ -72,7 +72,7 @@ export class LockTable<Callback> {
 
   private tryLock(file: FileLocks<Callback>, wanted: LockRequest, callback: Callback | undefined): LockOutcome {
     const known = file.waiting.find((waiter) => sameRequest(waiter, wanted));
-    if (obstacle(file.owners, wanted) !== undefined) {
+    if (file.locks.obstacle(wanted) !== undefined) {
       if (callback === undefined) {
         if (known !== undefined) this.dropWaiters(file, (waiter) => waiter === known);
         return 'denied';
@@ -87,7 +87,7 @@ export class LockTable<Callback> {
       }
       return 'blocked';
     }
-    if (!this.set(file, wanted, wanted.exclusive ? 'exclusive' : 'shared')) return 'full';
+    if (!this.set(file, wanted, kindOf(wanted))) return 'full';
     if (known !== undefined) this.dropWaiters(file, (waiter) => waiter === known);
     return 'granted';
   }
@@ -131,7 +131,8 @@ export class LockTable<Callback> {
     const file = this.files.get(waiter.file);
     if (file === undefined || !file.grants.includes(grant)) return [];
     this.settle(grant);
-    this.put(file, waiter, undefined, before);
+    this.put(file, waiter, waiter, undefined);
+    for (const part of before) this.put(file, waiter, part, kindOf(part));
     const grants = this.grantWaiting(file);
     this.forgetIfEmpty(waiter.file, file);
     return grants;
@@ -154,12 +155,7 @@ export class LockTable<Callback> {
     for (const [identity, file] of this.files) {
       this.dropWaiters(file, leaves);
       file.grants = file.grants.filter(({ waiter }) => !leaves(waiter));
-      let here = 0;
-      for (const [key, locks] of file.owners) {
-        if (!leaves(locks)) continue;
-        file.owners.delete(key);
-        here += locks.held.length;
-      }
+      const here = file.locks.free(leaves);
       if (here > 0) {
         this.count(client, { held: -here });
         freed += here;
@@ -171,40 +167,31 @@ export class LockTable<Callback> {
   }
 
   /** Locks a range as `kind`, or clears it if that is undefined. Returns false if a limit forbids it. */
-  private set(file: FileLocks<Callback>, wanted: LockRequest, kind: 'shared' | 'exclusive' | undefined): boolean {
-    const { client } = wanted.owner;
-    const old = file.owners.get(keyOf(wanted.owner))?.held ?? [];
-    const more = withRange(old, wanted, kind).length - old.length;
-    if (more > 0 && (this.used(client).held + more > this.limits.perClient || this.held + more > this.limits.inAll)) return false;
-    this.put(file, wanted, kind);
-    return true;
+  private set(file: FileLocks<Callback>, wanted: LockRequest, kind: LockKind): boolean {
+    const room = Math.min(this.limits.perClient - this.used(wanted.owner.client).held, this.limits.inAll - this.held);
+    return this.put(file, wanted, wanted, kind, Math.max(0, room));
   }
 
-  /** Locks or clears a range without checking limits. `instead` are ranges that the owner gets back. */
-  private put(file: FileLocks<Callback>, wanted: LockRequest, kind: 'shared' | 'exclusive' | undefined, instead: readonly HeldRange[] = []): void {
-    const { owner, ownerHandle, state } = wanted;
-    const key = keyOf(owner);
-    const old = file.owners.get(key)?.held ?? [];
-    let held = withRange(old, wanted, kind);
-    for (const part of instead) held = withRange(held, part, part.exclusive ? 'exclusive' : 'shared');
-    if (held.length > 0) file.owners.set(key, { owner, ownerHandle, state, held });
-    else file.owners.delete(key);
-    this.count(owner.client, { held: held.length - old.length });
+  /** Locks or clears a range for the owner of `request`. Returns false if it would get more further ranges than `room`. */
+  private put(file: FileLocks<Callback>, request: LockRequest, range: HeldRange, kind: LockKind, room?: number): boolean {
+    const held = file.locks.set(request, range, kind, room);
+    if (held !== undefined) this.count(request.owner.client, { held });
+    return held !== undefined;
   }
 
   /** Confirms grants whose owner makes another request for the same bytes, because it must know then that it has the lock. */
   private settleOverlapping(file: FileLocks<Callback>, wanted: LockRequest): void {
     if (file.grants.length === 0) return;
-    file.grants = file.grants.filter(({ waiter }) => keyOf(waiter.owner) !== keyOf(wanted.owner) || !overlap(waiter, wanted));
+    file.grants = file.grants.filter(({ waiter }) => !sameOwner(waiter.owner, wanted.owner) || !overlap(waiter, wanted));
   }
 
   /** Grants waiting requests that do not conflict any more. The limit for ranges is not checked, because waiting requests have a limit of their own. */
   private grantWaiting(file: FileLocks<Callback>): readonly Grant<Callback>[] {
     const granted: Grant<Callback>[] = [];
     for (const waiter of file.waiting) {
-      if (obstacle(file.owners, waiter) !== undefined) continue;
-      const before = within(file.owners.get(keyOf(waiter.owner))?.held ?? [], waiter);
-      this.put(file, waiter, waiter.exclusive ? 'exclusive' : 'shared');
+      if (file.locks.obstacle(waiter) !== undefined) continue;
+      const before = file.locks.within(waiter);
+      this.put(file, waiter, waiter, kindOf(waiter));
       granted.push({ waiter, before });
     }
     if (granted.length === 0) return granted;
@@ -233,6 +220,10 @@ export class LockTable<Callback> {
   }
 
   private forgetIfEmpty(identity: FileIdentity, file: FileLocks<Callback>): void {
-    if (file.owners.size === 0 && file.waiting.length === 0) this.files.delete(identity);
+    if (file.locks.isEmpty && file.waiting.length === 0) this.files.delete(identity);
   }
+}
+
+function kindOf({ exclusive }: HeldRange): LockKind {
+  return exclusive ? 'exclusive' : 'shared';
 }

@@ -1,6 +1,6 @@
 // The types of locking: owners, requests, waiting requests, grants and conflicts. C702 11.2.
 import type { Ipv4 } from '../base/addresses.ts';
-import { conflict, type HeldRange, type Range, sameRange } from './byte-ranges.ts';
+import { type HeldRange, type Range, sameRange } from './byte-ranges.ts';
 
 /** Identifies a file: the same text for all clients that see the file, and never used for another file. */
 export type FileIdentity = string;
@@ -56,7 +56,7 @@ export interface LockLimits {
   readonly waitingInAll: number;
 }
 
-/** A range with its owner costs about 400 bytes, and up to 1 KiB more if a client sends owner handles of that size. */
+/** A range with its owner costs about 1 KiB, and up to 1 KiB more if a client sends owner handles of that size. */
 export const defaultLockLimits: LockLimits = { perClient: 8192, inAll: 65_536, waitingPerClient: 1024, waitingInAll: 16_384 };
 
 /** The outcome of a request; `full` if a limit is reached. */
@@ -69,24 +69,9 @@ export function keyOf({ client, via, svid }: LockOwner): string {
 
 /** Returns true if both are the same request, sent twice. */
 export function sameRequest(one: LockRequest, other: LockRequest): boolean {
-  return one.exclusive === other.exclusive && sameRange(one, other) && keyOf(one.owner) === keyOf(other.owner);
+  return one.exclusive === other.exclusive && sameRange(one, other) && sameOwner(one.owner, other.owner);
 }
 
-/** The ranges of a file that one owner has locked. */
-export interface OwnerLocks {
-  readonly owner: LockOwner;
-  readonly ownerHandle: Buffer;
-  readonly state: number;
-  readonly held: readonly HeldRange[];
-}
-
-/** Returns the lock of another owner that conflicts with a request; undefined if there is none. */
-export function obstacle(owners: ReadonlyMap<string, OwnerLocks>, wanted: LockRequest): Conflict | undefined {
-  const own = keyOf(wanted.owner);
-  for (const [key, { owner, ownerHandle, held }] of owners) {
-    if (key === own) continue;
-    const range = conflict(held, wanted, wanted.exclusive);
-    if (range !== undefined) return { ...range, svid: owner.svid, ownerHandle };
-  }
-  return undefined;
+export function sameOwner(one: LockOwner, other: LockOwner): boolean {
+  return one.svid === other.svid && one.client === other.client && one.via === other.via;
 }

@@ -1,7 +1,7 @@
 // Byte ranges, against an array with one cell for each byte.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { conflict, extentOf, type HeldRange, lastByte, rangeOf, within, withRange } from '../../src/nlm/byte-ranges.ts';
+import { extentOf, type HeldRange, type LockKind, lastByte, type Range, rangeOf, replacement, within } from '../../src/nlm/byte-ranges.ts';
 
 const size = 24;
 const range = fc.tuple(fc.nat(size - 1), fc.nat(size - 1)).map(([one, other]) => ({ start: BigInt(Math.min(one, other)), end: BigInt(Math.max(one, other)) }));
@@ -10,6 +10,11 @@ const kind = fc.constantFrom('shared' as const, 'exclusive' as const, undefined)
 /** Does the same with an array that has one cell for each byte. */
 function paint(cells: (boolean | undefined)[], { start, end }: { start: bigint; end: bigint }, exclusive: boolean | undefined): void {
   for (let at = Number(start); at <= Number(end); at += 1) cells[at] = exclusive;
+}
+
+function withRange(held: readonly HeldRange[], where: Range, what: LockKind): readonly HeldRange[] {
+  const { from, count, by } = replacement(held, where, what);
+  return [...held.slice(0, from), ...by, ...held.slice(from + count)];
 }
 
 function cellsOf(held: readonly HeldRange[]): (boolean | undefined)[] {
@@ -40,12 +45,11 @@ describe('ranges', () => {
     );
   });
 
-  test('`conflict` and `within` look at exactly the given bytes', () => {
+  test('`within` looks at exactly the given bytes', () => {
     fc.assert(
-      fc.property(fc.array(fc.tuple(range, kind), { maxLength: 10 }), range, fc.boolean(), (steps, asked, exclusive) => {
+      fc.property(fc.array(fc.tuple(range, kind), { maxLength: 10 }), range, (steps, asked) => {
         const held = steps.reduce<readonly HeldRange[]>((all, [where, what]) => withRange(all, where, what), []);
         const cells = cellsOf(held).map((cell, at) => (at >= Number(asked.start) && at <= Number(asked.end) ? cell : undefined));
-        expect(conflict(held, asked, exclusive) !== undefined).toBe(cells.some((cell) => cell === true || (exclusive && cell === false)));
         expect(cellsOf(within(held, asked))).toEqual(cells);
       }),
     );
