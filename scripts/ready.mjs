@@ -77,7 +77,7 @@ export const checkPackages = ['perl-base', 'shellcheck'];
 /** Programs that the checks in test/released/ start. */
 export const releasedPackages = ['bsdutils', 'busybox-static', 'curl', 'e2fsprogs', 'iproute2', 'perl-base', 'tar', 'util-linux', 'xz-utils'];
 
-/** Servers with which the benchmarks compare farm. */
+/** Servers with which the benchmarks compare farm, and restic for that of backups. */
 export const benchPackages = [
   'dnsmasq-base',
   'nfs-ganesha',
@@ -88,6 +88,7 @@ export const benchPackages = [
   'openssl',
   'kea-dhcp4-server',
   'kea-admin',
+  'restic',
 ];
 
 /** Installs what is missing, and compiles the program. Without root, it prints the command that installs Debian packages, and ends with status 2. */

@@ -1,110 +1,121 @@
 // Does one thing with the private tree of a node that has written many files, and prints its cost as JSON. run.mjs starts a new process for each.
-// Arguments: the phase, a directory, the number of files.
-import { statSync } from 'node:fs';
+// Arguments: the phase, a directory, the number of files, the number of files in one directory, the path of the command farm.
+import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Ipv4, Mac } from '../../src/base/addresses.ts';
+import { setTimeout as delay } from 'node:timers/promises';
+import { ipv4 } from '../../src/base/addresses.ts';
+import { inTurns, type Steps } from '../../src/base/steps.ts';
+import { privateDirectory } from '../../src/farm/config/directory.ts';
+import { Images } from '../../src/farm/images/images.ts';
 import type { TagClient } from '../../src/overlay/tags/tags.ts';
-import { imageBase } from '../../src/tree/image-base.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
-import { differences } from '../../src/tree/private/difference.ts';
 import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
-import { DiskSpace } from '../../src/tree/private/quota.ts';
-import { readPrivate } from '../../src/tree/private/read-private.ts';
 import type { ObjectId } from '../../src/tree/tree.ts';
+import { makeSmallFarm, makeSmallImage } from '../../test/support/small-farm.ts';
+import { testDisk } from '../../test/tree/fixtures.ts';
+import { type Cost, costOf, costOfProgram } from './cost.ts';
+import { locking } from './locks.ts';
 
-const [phase = '', directory = '', count = '1000'] = process.argv.slice(2);
+const [phase = '', directory = '', count = '', wide = '', command = ''] = process.argv.slice(2);
 const files = Number(count);
-/** Files in one directory; the rest is in others. */
-const inDirectory = 1000;
-/** Entries that one READDIR returns. */
+const inDirectory = Number(wide);
+/** Entries that one READDIRPLUS returns. */
 const inCall = 1000;
 
-const client: TagClient = { address: '10.0.0.2' as Ipv4, host: 'n1', fqdn: 'n1.lan', mac: '52:54:00:00:00:01' as Mac, groups: [] };
-const common = { mode: 0o755, uid: 0, gid: 0, size: 0, mtime: { seconds: 1, nanoseconds: 0 }, target: undefined, device: undefined, inode: undefined };
-const base = imageBase('bench/000000000001', directory, [{ ...common, path: '.', kind: 'directory' }]);
+const farm = join(directory, 'farm');
+const journal = join(privateDirectory(farm, 'n1'), 'journal');
+const versions = { first: '000000000001', next: '000000000002' };
+const client: TagClient = { address: ipv4('10.11.0.11'), host: 'n1', fqdn: 'n1.lan', mac: undefined, groups: [] };
 
-function open(): { readonly store: PrivateStore; readonly tree: LayeredTree } {
-  const store = PrivateStore.open(join(directory, 'n1'), base, client);
-  const space = { totalBytes: 2 ** 50, freeBytes: 2 ** 50, totalObjects: 2 ** 40, freeObjects: 2 ** 40 };
-  const clock = { now: () => Date.now() };
-  return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock, disk: new DiskSpace(() => space, clock) }) };
+/** Opens the tree as the server does. The node's files are below /var. */
+async function open(version = versions.first) {
+  const base = new Images(farm, []).base(`debian-13/${version}`);
+  if (base === undefined) throw new Error(`${farm} has no image ${version}`);
+  const store = await inTurns(PrivateStore.opening(privateDirectory(farm, 'n1'), base, client));
+  await store.catchUp();
+  const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => Date.now() }, disk: testDisk() });
+  return { store, tree, top: tree.lookup(tree.root, 'var') };
 }
 
 /** Makes the files that the other phases use: half of them have a byte. */
-async function make(): Promise<void> {
-  const { store, tree } = open();
-  let parent: ObjectId = tree.root;
+function* making(tree: LayeredTree, top: ObjectId): Steps {
+  let parent = top;
   for (let file = 0; file < files; file++) {
-    if (file % inDirectory === 0) {
-      parent = tree.create(tree.root, `directory-${file / inDirectory}`, { kind: 'directory' }, {});
-      await nextTurn();
-    }
+    if (file % inDirectory === 0) parent = tree.create(top, `directory-${file / inDirectory}`, { kind: 'directory' }, {});
     const id = tree.create(parent, `file-${file}.txt`, { kind: 'file' }, {});
     if (file % 2 === 0) tree.write(id, 0, Buffer.from('x'));
+    yield;
   }
-  await store.close();
 }
 
-/** Lists all directories as a client does, some entries a call. */
-function list(tree: LayeredTree): number {
-  let found = 0;
-  for (const { id } of tree.entries(tree.root, 0)) {
-    for (let cookie = 0, last = -1; cookie !== last; ) {
-      last = cookie;
-      let left = inCall;
+/** Lists all directories with attributes as a client does, some entries a call. */
+function* listing(tree: LayeredTree, top: ObjectId): Steps {
+  let bytes = 0;
+  for (const { id } of tree.entries(top, 0)) {
+    for (let cookie = 0, left = 0; left === 0; yield) {
+      left = inCall;
       for (const entry of tree.entries(id, cookie)) {
-        found += 1;
+        bytes += tree.attributes(entry.id).size;
         cookie = entry.cookie;
         if (--left === 0) break;
       }
     }
   }
-  return found;
+  if (bytes !== Math.ceil(files / 2)) throw new Error(`${files} files have ${bytes} bytes`);
 }
 
-/** Changes one file until the journal was written anew. */
-async function compact(tree: LayeredTree): Promise<number> {
-  const size = () => statSync(join(directory, 'n1', 'journal')).size;
-  let changes = 0;
-  for (let before = 0; size() >= before; await nextTurn()) {
-    before = size();
-    for (let each = 0; each < 20; each++, changes++) tree.change(tree.root, { mode: 0o700 + (changes % 8) });
-  }
-  return changes;
+/** Changes one directory until the journal is so long that its rewriting begins. */
+function lengthen(tree: LayeredTree): void {
+  for (let mode = 0; !existsSync(`${journal}.new`); mode++) tree.change(tree.root, { mode: 0o700 + (mode % 8) });
 }
 
-/** Longest time between two turns of the event loop, in milliseconds. */
-let longest = 0;
-let isWatching = true;
-async function watch(): Promise<void> {
-  for (let last = performance.now(); isWatching; ) {
-    await nextTurn();
-    const now = performance.now();
-    longest = Math.max(longest, now - last);
-    last = now;
-  }
-}
+const phases: Readonly<Record<string, () => Promise<Cost>>> = {
+  write: async () => {
+    makeSmallImage(farm, versions.first, ['var']);
+    makeSmallImage(farm, versions.next, ['usr', 'var']);
+    const node = `n1: { id: 1, mac: "52:54:00:00:00:01", ip: ${client.address} }`;
+    makeSmallFarm(farm, ['name: bench', 'networks: { main: { interface: lo, address: 10.11.0.1/24 } }', `nodes: { ${node} }`]);
+    const { store, tree, top } = await open();
+    return costOf(() => inTurns(making(tree, top)).then(() => store.close()));
+  },
+  open: () => costOf(open),
+  readdir: async () => {
+    const { tree, top } = await open();
+    return costOf(() => inTurns(listing(tree, top)));
+  },
+  list: () => costOfProgram(command, '-C', farm, 'private', 'list'),
+  diff: () => costOfProgram(command, '-C', farm, 'private', 'diff', 'n1'),
+  compact: async () => {
+    const { tree } = await open();
+    const { ino } = statSync(journal);
+    lengthen(tree);
+    return costOf(async () => {
+      while (existsSync(`${journal}.new`)) await delay(5);
+      if (statSync(journal).ino === ino) throw new Error(`${journal} was not rewritten`);
+    });
+  },
+  // Time and memory are those of the command with restic. The turns are those of the tree, whose node overwrites its files meanwhile.
+  backup: async () => {
+    const { store, tree, top } = await open();
+    const [first] = tree.entries(top, 0);
+    const backup = costOfProgram(command, '-C', farm, 'backup', '--to', join(directory, 'backups'));
+    const { turn } = await costOf(async () => {
+      store.hold();
+      for (const { id } of tree.entries(first?.id ?? top, 0)) {
+        await tree.ready(id);
+        tree.write(id, 0, Buffer.alloc(tree.attributes(id).size, 'y'));
+        if (await Promise.race([backup, delay(20)])) break;
+      }
+      await backup;
+      store.unused.letGo();
+      await store.stable();
+    });
+    return { ...(await backup), turn };
+  },
+  rebase: () => costOf(() => open(versions.next)),
+  locks: () => costOf(() => inTurns(locking(files))),
+};
 
-async function measured(act: () => unknown): Promise<void> {
-  const watching = watch();
-  await nextTurn();
-  const before = process.cpuUsage();
-  await act();
-  const { user, system } = process.cpuUsage(before);
-  await nextTurn();
-  isWatching = false;
-  await watching;
-  const megabytes = process.resourceUsage().maxRSS / 1024;
-  console.log(JSON.stringify({ phase, files, seconds: (user + system) / 1e6, megabytes: Math.round(megabytes), longest: Math.round(longest) }));
-}
-
-if (phase === 'make') await make();
-else if (phase === 'open') await measured(open);
-else if (phase === 'diff') await measured(() => differences(readPrivate(join(directory, 'n1')).state, base, client));
-else {
-  const { tree } = open();
-  await measured(() => (phase === 'list' ? list(tree) : compact(tree)));
-}
-process.exit(); // the store stays open, as after a crash, so that all phases find the same
+console.log(JSON.stringify(await phases[phase]?.()));
+process.exit(); // the store stays open, as after a crash

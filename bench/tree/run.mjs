@@ -1,35 +1,56 @@
-// npm run bench:tree: measures how the private tree of a node grows: opening, listing, `farm private diff` and the shortening of its journal.
-//   [--sizes 1000,10000,100000,1000000] [--in /dev/shm] [--smoke]; --smoke is one size of 1,000 files
+// npm run bench:tree: measures how the cost of a private tree grows with its files, and that of locks with their number.
+//   [--sizes 1000,10000,100000,1000000] [--wide 1000] [--only open,rebase] [--in /dev/shm] [--smoke]
+//   --wide is the number of files in one directory; --smoke is one size of 1,000 files
 // Prints processor time, the memory of the whole process, and the longest turn of its event loop, in which no node is served.
+
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { ready, top } from '../../scripts/ready.mjs';
 import { bundle } from '../bundle.mjs';
 
 const { values: options } = parseArgs({
   options: {
     sizes: { type: 'string', default: '1000,10000,100000,1000000' },
+    wide: { type: 'string', default: '1000' },
+    only: { type: 'string' },
     in: { type: 'string', default: '/dev/shm' },
     smoke: { type: 'boolean', default: false },
   },
 });
 const sizes = options.smoke ? ['1000'] : options.sizes.split(',');
-const phases = { open: 'open', list: 'list', diff: 'diff', compact: 'shorten the journal' };
+const titles = {
+  write: 'write the files',
+  open: 'open',
+  readdir: 'list all directories',
+  list: '`farm private list`',
+  diff: '`farm private diff`',
+  compact: 'rewrite the journal',
+  backup: '`farm backup`',
+  rebase: 'open over a new image',
+  locks: 'take and free locks',
+};
+const phases = Object.entries(titles).filter(([phase]) => phase === 'write' || (options.only?.split(',').includes(phase) ?? true));
 /** Milliseconds that one phase may take. */
 const patience = 600_000;
 
+if (!options.smoke) ready(['restic']); // `npm test` has done that
 const program = await bundle('tree/phase');
-console.log('| files | | processor, s | memory, MB | longest turn, ms |\n|---:|---|---:|---:|---:|');
+console.log('| files | | processor, s | memory, MB | longest turn, ms | by the clock |\n|---:|---|---:|---:|---:|---:|');
 for (const size of sizes) {
   const directory = mkdtempSync(join(options.in, 'farm-tree-'));
   try {
     const run = (/** @type {string} */ phase) =>
-      execFileSync(process.execPath, [program, phase, directory, size], { encoding: 'utf8', timeout: patience, stdio: ['ignore', 'pipe', 'inherit'] });
-    run('make');
-    for (const [phase, title] of Object.entries(phases)) {
-      const { seconds, megabytes, longest } = JSON.parse(run(phase));
-      console.log(`| ${Number(size).toLocaleString('en')} | ${title} | ${seconds.toFixed(2)} | ${megabytes} | ${longest} |`);
+      execFileSync(process.execPath, [program, phase, directory, size, options.wide, join(top, 'bin', 'farm')], {
+        encoding: 'utf8',
+        timeout: patience,
+        stdio: ['ignore', 'pipe', 'inherit'],
+      });
+    for (const [phase, title] of phases) {
+      const { seconds, megabytes, turn } = JSON.parse(run(phase));
+      const figures = [seconds.toFixed(2), megabytes.toFixed(0), turn?.processor.toFixed(0), turn?.clock.toFixed(0)];
+      console.log(`| ${Number(size).toLocaleString('en')} | ${title} | ${figures.join(' | ')} |`);
     }
   } finally {
     rmSync(directory, { recursive: true });

@@ -14,6 +14,28 @@ export function lineOf(entry: unknown): string {
   return `${JSON.stringify(entry)}\n`;
 }
 
+export function* linesOf(entries: Iterable<unknown>): Iterable<string> {
+  for (const entry of entries) yield lineOf(entry);
+}
+
+/** Characters that are written at once when a journal is rewritten: about a millisecond of work. */
+const sliceLength = 1 << 15;
+
+/** Groups lines for writing. */
+export function* slices(lines: Iterable<string>): Iterable<readonly string[]> {
+  let slice: string[] = [];
+  let length = 0;
+  for (const line of lines) {
+    slice.push(line);
+    length += line.length;
+    if (length < sliceLength) continue;
+    yield slice;
+    slice = [];
+    length = 0;
+  }
+  if (slice.length > 0) yield slice;
+}
+
 export function write(successor: Successor, lines: readonly string[]): void {
   const bytes = Buffer.from(lines.join(''));
   writeAll(successor.fd, bytes);
@@ -56,5 +78,17 @@ function entryOf<Entry>(text: string, place: string): Entry | FarmError {
   } catch (error) {
     const remedy = 'the disk or an editor damaged it; restore the file, or delete the line to lose that change only';
     return new FarmError('journal.damaged', `${place} is not valid JSON`, remedy, error);
+  }
+}
+
+/** Gives the entries to `replay`, and its `journal.damaged` errors to `damaged`. */
+export function replayAll<Entry>(entries: Iterable<Entry>, replay: (entry: Entry) => void, damaged?: Damaged): void {
+  for (const entry of entries) {
+    try {
+      replay(entry);
+    } catch (error) {
+      if (damaged === undefined || !(error instanceof FarmError) || error.code !== 'journal.damaged') throw error;
+      damaged(error);
+    }
   }
 }

@@ -2,8 +2,8 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { systemCode } from './errors.ts';
 
-/** Bytes that are read at once. A piece is longer if a single line is. */
-const pieceBytes = 1 << 20;
+/** Bytes that are read at once, and replayed in one step. A piece is longer if a single line is. */
+const pieceBytes = 1 << 16;
 
 const lineEnd = 0x0a;
 

@@ -1,20 +1,19 @@
 // Keeps state across crashes, in an append-only file of JSON lines that is synced and compacted.
+
 import { close, closeSync, fdatasync, fstatSync, fsync, fsyncSync, ftruncateSync, open, openSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { FarmError, sentence } from './errors.ts';
-import { type Damaged, lineOf, parse, type Successor, write, writeAll, writeLater } from './journal-lines.ts';
+import { type Damaged, lineOf, linesOf, parse, replayAll, type Successor, slices, write, writeAll, writeLater } from './journal-lines.ts';
 import { readPieces } from './journal-pieces.ts';
 import { giveToOwner } from './owner.ts';
+import { atOnce, type Steps } from './steps.ts';
 
 const dataToDisk = promisify(fdatasync);
 const toDisk = promisify(fsync);
 const openLater = promisify(open);
 const closeLater = promisify(close);
-
-/** Entries that `compactInTurns` writes at once: half a millisecond of work. */
-const linesInTurn = 200;
 
 /**
  * A file of entries. Each `append` is one write(2): after a crash, all lines up to some line are there; a torn last line is cut off at the next opening.
@@ -32,7 +31,7 @@ export class Journal<Entry> {
   private closed = false;
   /** True after a failed sync: the kernel may have thrown the bytes away, and a second fdatasync(2) would not say so. Only a new file has them again. */
   private lost = false;
-  private compacting: Promise<void> | undefined;
+  private compacting: Promise<boolean> | undefined;
   private successor: Successor | undefined;
   /** Settles when the successor has taken over. While it is set, everything that is promised has to be on disk in the successor. */
   private takeover: Promise<void> | undefined;
@@ -50,10 +49,16 @@ export class Journal<Entry> {
    * damaged lines are left out, also those for which `replay` throws `journal.damaged`.
    */
   static open<Entry>(path: string, replay: (entry: Entry) => void, damaged?: Damaged): Journal<Entry> {
+    return atOnce(Journal.opening(path, replay, damaged));
+  }
+
+  /** Does the work of `open` in steps. */
+  static *opening<Entry>(path: string, replay: (entry: Entry) => void, damaged?: Damaged): Steps<Journal<Entry>> {
     let whole = 0;
     for (const { text, line } of readPieces(path)) {
       replayAll(parse<Entry>(path, text, line, damaged), replay, damaged);
       whole += text.length;
+      yield;
     }
     const fd = openFile(path);
     if (whole < fstatSync(fd).size) ftruncateSync(fd, whole);
@@ -114,7 +119,7 @@ export class Journal<Entry> {
       await dataToDisk(fd);
       if (isRenamed) {
         if (this.isInPlace()) await directoryToDisk(dirname(this.path));
-        this.isRenamed = false;
+        if (fd === this.fd) this.isRenamed = false;
       }
     } catch (error) {
       this.dirty = true; // bytes that were not synced are not on disk, whoever asks next
@@ -134,19 +139,9 @@ export class Journal<Entry> {
     const beside = `${this.path}.new`;
     rmSync(beside, { force: true });
     const fd = openFile(beside);
-    let size = 0;
-    let batch: string[] = [];
-    const flush = () => {
-      const bytes = Buffer.from(batch.join(''));
-      writeAll(fd, bytes);
-      size += bytes.length;
-      batch = [];
-    };
+    const successor: Successor = { fd, size: 0, later: [] };
     try {
-      for (const entry of entries) {
-        if (batch.push(lineOf(entry)) === 1000) flush();
-      }
-      flush();
+      for (const slice of slices(linesOf(entries))) write(successor, slice);
       fsyncSync(fd);
       renameSync(beside, this.path);
     } catch (error) {
@@ -154,7 +149,7 @@ export class Journal<Entry> {
       rmSync(beside, { force: true });
       throw error;
     }
-    this.goOnWith(fd, size); // the old file has no name any more, and entries that were appended to it would be lost
+    this.goOnWith(fd, successor.size); // the old file has no name any more, and entries that were appended to it would be lost
     try {
       syncDirectory(dirname(this.path));
     } catch (error) {
@@ -177,9 +172,9 @@ export class Journal<Entry> {
   /**
    * Does the work of `compact` in slices, between which other work of this process gets its turn; only calls of `stable` at the very end wait for the disk.
    * `entries` are taken one by one while the journal goes on: everything that is appended meanwhile follows them, also if the entries include it already. If
-   * this rejects, or `stopCompacting` ends it, the old file stays.
+   * this rejects, or returns false because `stopCompacting` ended it, the old file stays.
    */
-  compactInTurns(entries: Iterable<Entry>): Promise<void> {
+  compactInTurns(entries: Iterable<Entry>): Promise<boolean> {
     this.compacting ??= this.replace(entries).finally(() => {
       this.compacting = undefined;
     });
@@ -193,7 +188,7 @@ export class Journal<Entry> {
     rmSync(`${this.path}.new`, { force: true });
   }
 
-  private async replace(entries: Iterable<Entry>): Promise<void> {
+  private async replace(entries: Iterable<Entry>): Promise<boolean> {
     const beside = `${this.path}.new`;
     rmSync(beside, { force: true });
     const successor: Successor = { fd: openFile(beside), size: 0, later: [] };
@@ -203,16 +198,15 @@ export class Journal<Entry> {
       await wait;
       if (this.successor !== successor) throw new Error(`${beside} is not needed any more`);
     };
-    try {
-      let slice: string[] = [];
-      for (const entry of entries) {
-        if (slice.push(lineOf(entry)) < linesInTurn) continue;
+    const writeInTurns = async (lines: Iterable<string>) => {
+      for (const slice of slices(lines)) {
         write(successor, slice);
-        slice = [];
         await turn(nextTurn());
       }
-      write(successor, slice);
-      writeLater(successor);
+    };
+    try {
+      await writeInTurns(linesOf(entries));
+      await writeInTurns(successor.later.splice(0));
       await turn(toDisk(successor.fd)); // most of the bytes, while nobody waits yet
       this.takeover = new Promise((resolve) => {
         begin = resolve;
@@ -224,9 +218,10 @@ export class Journal<Entry> {
       this.goOnWith(successor.fd, successor.size);
       this.dirty = true;
       this.isRenamed = true;
+      return true;
     } catch (error) {
       closeSync(successor.fd);
-      if (this.successor !== successor) return; // stopped, and another file may have the name already
+      if (this.successor !== successor) return false; // stopped, and another file may have the name already
       rmSync(beside, { force: true });
       throw error;
     } finally {
@@ -253,17 +248,6 @@ function openFile(path: string): number {
   const fd = openSync(path, 'a', 0o600);
   giveToOwner(path, dirname(path));
   return fd;
-}
-
-function replayAll<Entry>(entries: Iterable<Entry>, replay: (entry: Entry) => void, damaged?: Damaged): void {
-  for (const entry of entries) {
-    try {
-      replay(entry);
-    } catch (error) {
-      if (damaged === undefined || !(error instanceof FarmError) || error.code !== 'journal.damaged') throw error;
-      damaged(error);
-    }
-  }
 }
 
 /** Gives every whole entry of a journal that another process may be writing to `replay`, and leaves out the damaged lines. */

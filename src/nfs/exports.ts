@@ -23,10 +23,10 @@ export interface ExportView extends ServedTree {
 export interface NfsExports {
   /**
    * Returns the view that `client` gets by mounting `path`; undefined refuses the mount (ACCES). `port` is the client's source port. An implementation that
-   * opens or creates something must check the port first, because any program of a client can send this call. May throw `TreeError`.
+   * opens or creates something must check the port first, because any program of a client can send this call. May throw `TreeError` and `NotReady`.
    */
   readonly mount: (client: Ipv4, path: string, port: number) => ExportView | undefined;
-  /** Returns the tree that a file handle belongs to; undefined if the view is gone or belongs to another client. */
+  /** Returns the tree that a file handle belongs to; undefined if the view is gone or belongs to another client. May throw `NotReady`. */
   readonly view: (owner: number, generation: number, client: Ipv4) => ServedTree | undefined;
   /** The paths that `client` may mount, for `showmount -e`. */
   readonly paths: (client: Ipv4) => readonly string[];

@@ -1,8 +1,9 @@
 // The MOUNT protocol: returns the file handle of the directory at a path. RFC 1813 appendix I, RFC 1094 appendix A.
 // Version 3 belongs to NFS version 3; versions 1 and 2 belong to NFS version 2.
+
 import { posix } from 'node:path';
 import type { Ipv4 } from '../base/addresses.ts';
-import type { ByteReader, ByteWriter } from '../base/bytes.ts';
+import type { ByteWriter } from '../base/bytes.ts';
 import type { Body } from '../rpc/message.ts';
 import { type Caller, nullProcedure, type Procedure, voidBody } from '../rpc/program.ts';
 import { readString, writeBool, writeFixedOpaque, writeList, writeOpaque, writeString } from '../rpc/xdr.ts';
@@ -10,6 +11,7 @@ import type { ObjectId, Tree } from '../tree/tree.ts';
 import { hears } from './access.ts';
 import type { ExportView, NfsEvent, NfsExports } from './exports.ts';
 import type { FileHandles } from './handles.ts';
+import { NotReady, whenReady } from './not-ready.ts';
 import { mountPathMax } from './routing.ts';
 import { type Failure, Refusal, statusNumbers, statusOf } from './status.ts';
 import { filledHandle } from './v2/handle.ts';
@@ -76,10 +78,13 @@ export function mountVersions(state: MountState): ReadonlyMap<number, readonly P
 }
 
 function procedures(state: MountState, mounted: Map<string, Mounted>, result: MountResult): readonly Procedure[] {
-  const define = (name: string, run: (caller: Caller, args: ByteReader) => Body): Procedure => ({ name, once: false, run });
+  const define = (name: string, run: Procedure['run']): Procedure => ({ name, once: false, run });
   return [
     nullProcedure,
-    define('MNT', (caller, args) => mountPath(state, mounted, result, caller, readString(args, mountPathMax))),
+    define('MNT', (caller, args) => {
+      const path = readString(args, mountPathMax);
+      return whenReady(() => mountPath(state, mounted, result, caller, path));
+    }),
     define('DUMP', () => listBody(latest(mounted), writeMounted)),
     define('UMNT', ({ client }, args) => unmount(state, mounted, client, readString(args, mountPathMax))),
     define('UMNTALL', ({ client }) => unmountAll(state, mounted, client)),
@@ -96,6 +101,7 @@ function mountPath(state: MountState, mounted: Map<string, Mounted>, result: Mou
     state.observe({ kind: 'mounted', client, path, owner: view.owner });
     return { encode: (writer) => result.ok(writer, handle) };
   } catch (error) {
+    if (error instanceof NotReady) throw error;
     const status = statusOf(error) ?? 'SERVERFAULT';
     if (status === 'SERVERFAULT') state.fault(error);
     state.observe({ kind: 'refused', client, path, reason: status });

@@ -1,7 +1,9 @@
 // Defines a procedure of NFS by three functions: one reads the arguments, one does the work, one writes the result.
+
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { Body, Tail } from '../rpc/message.ts';
 import type { Procedure, Transport } from '../rpc/program.ts';
+import { whenReady } from './not-ready.ts';
 import type { NfsState, ProtocolLimits, Request } from './request.ts';
 
 interface Shape<Arguments, Result> {
@@ -26,7 +28,7 @@ export function procedureMaker(limits: (transport: Transport) => ProtocolLimits)
       once,
       run: (caller, reader) => {
         const args = shape.read(reader);
-        const result = shape.run({ caller, limits: limits(caller.transport), state }, args);
+        const result = whenReady(() => shape.run({ caller, limits: limits(caller.transport), state }, args));
         return result instanceof Promise ? result.then((settled) => bodyOf(shape, settled)) : bodyOf(shape, result);
       },
     });

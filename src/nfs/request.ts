@@ -1,5 +1,6 @@
 // The steps that all NFS procedures share: finds the object of a file handle, checks the caller, and returns a status.
 // `inspect` runs a procedure that only reads, `modify` one that changes something.
+
 import type { LentBuffers } from '../base/lent.ts';
 import type { Caller } from '../rpc/program.ts';
 import type { Attributes, Name, ObjectId, Tree } from '../tree/tree.ts';
@@ -8,6 +9,7 @@ import { hears, type User, userOf } from './access.ts';
 import type { FileAttributes, Fsid, Wcc } from './attributes.ts';
 import type { NfsExports, ServedTree } from './exports.ts';
 import type { FileHandles } from './handles.ts';
+import { NotReady } from './not-ready.ts';
 import { type Failure, type Outcome, Refusal, statusOf } from './status.ts';
 import type { WriteVerifier } from './verifier.ts';
 
@@ -109,8 +111,9 @@ export function entryName(name: string, dots: Failure): Name {
   return name;
 }
 
-/** Returns the status for an exception. A fault of the program is reported and becomes SERVERFAULT. */
+/** Returns the status for an exception. A fault of the program is reported and becomes SERVERFAULT. `NotReady` is thrown on. */
 export function statusFor(request: Request, error: unknown): Failure {
+  if (error instanceof NotReady) throw error;
   const status = statusOf(error);
   if (status !== undefined) return status;
   request.state.fault(error);

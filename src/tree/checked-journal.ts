@@ -1,6 +1,8 @@
 // Journals whose entries are checked when they are read, because an editor or a faulty disk may have changed them.
+
 import { FarmError, WireError } from '../base/errors.ts';
 import { Journal, readJournal } from '../base/journal.ts';
+import type { Steps } from '../base/steps.ts';
 
 /**
  * Opens a journal as `Journal.open` does. `read` checks each entry and throws `WireError` for a damaged one, which becomes `FarmError` `journal.damaged`. The
@@ -14,6 +16,12 @@ export function openCheckedJournal<Entry>(
 ): Journal<Entry> {
   const check = checker(path, read);
   return Journal.open<unknown>(path, (value) => replay(check(value)), damaged);
+}
+
+/** Does the work of `openCheckedJournal` in steps. */
+export function openingCheckedJournal<Entry>(path: string, read: (value: unknown) => Entry, replay: (entry: Entry) => void): Steps<Journal<Entry>> {
+  const check = checker(path, read);
+  return Journal.opening<unknown>(path, (value) => replay(check(value)));
 }
 
 /** Reads the entries of a journal that another process may be writing. Throws as `openCheckedJournal` does. */

@@ -1,9 +1,11 @@
 // A private tree on a disk that is really full: what is refused is refused at the write, what was there stays, and the tree goes on when there is room.
+
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { atOnce } from '../../src/base/steps.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
 import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
@@ -25,7 +27,7 @@ describe.skipIf(!isRoot)('on a full disk', () => {
   });
 
   function open() {
-    const store = PrivateStore.open(directory, base, client);
+    const store = atOnce(PrivateStore.opening(directory, base, client));
     return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => Date.now() }, disk: testDisk() }) };
   }
 

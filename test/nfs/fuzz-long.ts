@@ -1,10 +1,12 @@
 // Sends millions of random and broken calls of NFS, MOUNT and the port mapper. To be run by hand:
 // npx esbuild test/nfs/fuzz-long.ts --bundle --platform=node --format=esm --outfile=dist/test/nfs-fuzz-long.mjs && node dist/test/nfs-fuzz-long.mjs 5000000 [seed] [private]
 // `private` uses a node's private tree on disk instead of a tree in memory. Ends with status 1 at the first fault, and prints seed and call.
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from '../../src/base/clock.ts';
+import { atOnce } from '../../src/base/steps.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
 import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
@@ -26,12 +28,12 @@ async function round(seed: number, counts: FuzzCounts): Promise<void> {
     return fuzzRound(seed, callsPerRound, tree, () => tree.check(), counts);
   }
   const directory = mkdtempSync(join(tmpdir(), 'farm-fuzz-'));
-  const store = PrivateStore.open(directory, image, client);
+  const store = atOnce(PrivateStore.opening(directory, image, client));
   const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: systemClock, disk: testDisk() });
   try {
     await fuzzRound(seed, callsPerRound, tree, () => {}, counts);
     await store.close();
-    await PrivateStore.open(directory, image, client).close(); // what is on disk can be read again
+    await atOnce(PrivateStore.opening(directory, image, client)).close(); // what is on disk can be read again
   } finally {
     rmSync(directory, { recursive: true });
   }

@@ -1,4 +1,5 @@
 // Runs NFS procedures on a node's root in a process of its own, to be watched by strace; arguments choose them.
+import { atOnce } from '../../src/base/steps.ts';
 import { FileHandles } from '../../src/nfs/handles.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
 import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
@@ -9,7 +10,7 @@ import { nfsWorld, worldOwner } from './nfs-world.ts';
 
 const [directory = '', ...steps] = process.argv.slice(2);
 const base = testImage('test/000000000001', { 'etc/': '', 'etc/hosts': 'localhost' });
-const store = PrivateStore.open(directory, base, client);
+const store = atOnce(PrivateStore.opening(directory, base, client));
 const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => Date.now() }, disk: testDisk() });
 const nfs = nfsWorld(tree).client;
 const root = new FileHandles(testKey).encode({ owner: worldOwner, generation: tree.generation, object: tree.root });

@@ -1,5 +1,7 @@
 // Shows an image with tagged names as one node sees it, through an NFS client.
+
 import { systemClock } from '../../src/base/clock.ts';
+import { atOnce } from '../../src/base/steps.ts';
 import type { TagClient } from '../../src/overlay/tags/tags.ts';
 import type { Base } from '../../src/tree/base.ts';
 import type { ImageEntry } from '../../src/tree/image-base.ts';
@@ -13,7 +15,7 @@ import { nfsWorld } from './nfs-world.ts';
 /** A node's view of `layout`, and an NFS client that looks at it. A file's content is the version's name unless it says otherwise. */
 export function served(layout: Readonly<Record<string, string>> | Base, client: TagClient = n7, directory = temporaryDirectory()) {
   const base = 'object' in layout ? (layout as Base) : testImage('test/1', layout as Readonly<Record<string, string>>);
-  const store = PrivateStore.open(directory, base, client);
+  const store = atOnce(PrivateStore.opening(directory, base, client));
   const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: systemClock, disk: testDisk() });
   const world = nfsWorld(tree);
   const nfs = world.client;

@@ -1,11 +1,13 @@
 // Random operations by NFS version 3 on a node's root and on a plain directory, with equal results.
 // MODEL_RUNS and MODEL_SEED set the number of runs and the seed, for long runs by hand.
+
 import { execFileSync } from 'node:child_process';
 import { closeSync, existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { atOnce } from '../../src/base/steps.ts';
 import { FileHandles } from '../../src/nfs/handles.ts';
 import { type Failure, statusNumbers } from '../../src/nfs/status.ts';
 import type { Base } from '../../src/tree/base.ts';
@@ -150,7 +152,7 @@ class World {
   }
 
   private openStore(): [PrivateStore, LayeredTree] {
-    const store = PrivateStore.open(join(this.top, 'state'), this.base, client);
+    const store = atOnce(PrivateStore.opening(join(this.top, 'state'), this.base, client));
     return [store, new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => Date.now() }, disk: testDisk() })];
   }
 

@@ -1,6 +1,8 @@
 // Tagged names in a node's root, for nodes, users and groups.
+
 import { describe, expect, it } from 'vitest';
 import type { Mac } from '../../src/base/addresses.ts';
+import { atOnce } from '../../src/base/steps.ts';
 import type { TagClient } from '../../src/overlay/tags/tags.ts';
 import { graft } from '../../src/tree/graft.ts';
 import { files, noEntry, served } from '../support/tagged-node.ts';
@@ -95,7 +97,7 @@ describe('versions for users and groups', () => {
     const { tree, store } = served(files('f'));
     expect(tree.forUser).toBeUndefined();
     const bytes = Buffer.from('x');
-    store.replaceBase(graft(store.base, [{ path: 'f$$UID=5$$', mode: 0o644, uid: 0, gid: 0, size: 1, body: { kind: 'bytes', bytes } }]));
+    atOnce(store.replacingBase(graft(store.base, [{ path: 'f$$UID=5$$', mode: 0o644, uid: 0, gid: 0, size: 1, body: { kind: 'bytes', bytes } }])));
     const as5 = tree.forUser?.({ uid: 5, gids: [] });
     expect(as5?.lookup(tree.root, 'f')).not.toBe(tree.lookup(tree.root, 'f'));
     expect(as5?.generation).toBe(tree.generation);

@@ -2,7 +2,8 @@
 import { fitOf, isHiddenName, order, parseTaggedName, plainOf, type TagClient } from '../../overlay/tags/tags.ts';
 import { type Base, type BaseObject, basePath, firstOverlayId, firstPrivateId } from '../../tree/base.ts';
 import type { PrivateObject } from '../../tree/private/changes.ts';
-import type { PrivateEntry, PrivateState } from '../../tree/private/private-state.ts';
+import type { PrivateEntry } from '../../tree/private/private-names.ts';
+import type { PrivateState } from '../../tree/private/private-state.ts';
 import type { DirectoryEntry, Kind, Name, ObjectId } from '../../tree/tree.ts';
 
 export type LayerName = 'private' | 'overlay' | 'image' | 'shared';

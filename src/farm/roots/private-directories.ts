@@ -1,11 +1,14 @@
 // Lists, measures and removes the directories of private trees in state/private, for `farm private`.
 // Its functions work with or without a running server. views.ts opens a private tree to serve it to its node.
+
 import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, lstatSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
+import { filesIn } from '../../base/directory-files.ts';
 import { FarmError, sentence, systemCode } from '../../base/errors.ts';
 import { syncDirectory } from '../../base/journal.ts';
+import { atOnce, type Steps } from '../../base/steps.ts';
 import { lastVersion, readPrivate } from '../../tree/private/read-private.ts';
 import { privateDirectory, stateDirectory } from '../config/directory.ts';
 import { isHeld } from './held-moment.ts';
@@ -64,6 +67,11 @@ export function recordedVersions(farm: string): ReadonlyMap<string, string> {
 
 /** Removes the directory of a private tree. */
 export function removePrivate(farm: string, node: string): void {
+  atOnce(removingPrivate(farm, node));
+}
+
+/** Does the work of `removePrivate` in steps. */
+export function* removingPrivate(farm: string, node: string): Steps {
   const top = join(stateDirectory(farm), 'private');
   const aside = join(top, `${wipedPrefix}${node}-${randomBytes(4).toString('hex')}`);
   try {
@@ -73,6 +81,12 @@ export function removePrivate(farm: string, node: string): void {
     throw error;
   }
   syncDirectory(top);
+  const contents = join(aside, 'content');
+  const isOwn = [aside, contents].every((path) => lstatSync(path, { throwIfNoEntry: false })?.isDirectory()); // a symlink is not followed
+  for (const file of isOwn ? filesIn(contents) : []) {
+    rmSync(join(contents, file), { recursive: true, force: true });
+    yield;
+  }
   rmSync(aside, { recursive: true, force: true });
 }
 

@@ -1,4 +1,5 @@
 // Answers the NFS server's question which tree a client gets for a mounted path: its own root, or a shared path.
+
 import { type FSWatcher, statfsSync, watch } from 'node:fs';
 import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -7,6 +8,7 @@ import type { Clock } from '../../base/clock.ts';
 import { sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { makeOwnedDirectory } from '../../base/owner.ts';
+import { inTurns } from '../../base/steps.ts';
 import { hears } from '../../nfs/access.ts';
 import type { ExportView, NfsExports, ServedTree } from '../../nfs/exports.ts';
 import type { TagClient } from '../../overlay/tags/tags.ts';
@@ -14,7 +16,6 @@ import type { Base } from '../../tree/base.ts';
 import { FileCache } from '../../tree/file-cache.ts';
 import { OpenFiles } from '../../tree/open-files.ts';
 import { LayeredTree } from '../../tree/private/layered-tree.ts';
-import { removeLeftOpen } from '../../tree/private/left-open.ts';
 import { PrivateStore } from '../../tree/private/private-store.ts';
 import { DiskSpace, type Quota } from '../../tree/private/quota.ts';
 import { lastVersion } from '../../tree/private/read-private.ts';
@@ -25,8 +26,9 @@ import { findShared, firstSharedOwner, mountable, type SharedPath } from '../con
 import type { Images, ImageVersion } from '../images/images.ts';
 import type { FollowedFarm, Published } from '../published/live.ts';
 import { holdJournals, isHeld } from './held-moment.ts';
-import { removePrivate } from './private-directories.ts';
+import { removingPrivate } from './private-directories.ts';
 import { SharedTrees } from './shared-trees.ts';
+import { TreeWork } from './tree-work.ts';
 
 /** Time between two looks whether a backup has ended, in milliseconds. */
 const holdCheckEvery = 1000;
@@ -53,6 +55,7 @@ export class NodeViews implements NfsExports {
   private readonly disk: DiskSpace;
   /** Open views by the node's name, which is also the name of its private tree. */
   private readonly open = new Map<string, View>();
+  private readonly work = new TreeWork();
   private readonly shared: SharedTrees;
 
   /** Missing image versions that were logged already, by node. */
@@ -74,7 +77,7 @@ export class NodeViews implements NfsExports {
     live.onPublish((published) => this.republish(published));
     const top = dirname(privateDirectory(live.directory, 'n'));
     makeOwnedDirectory(top, 0o700);
-    this.watcher = watch(top, { persistent: false }, (_event, name) => name !== null && this.checkPlace(name));
+    this.watcher = watch(top, { persistent: false }, (_event, name) => name !== null && this.order(name, () => this.checkPlace(name)));
     this.watcher.on('error', (error) => log('error', 'private.unwatched', { directory: top, error: sentence(error), remedy: 'restart farm serve' }));
   }
 
@@ -94,11 +97,12 @@ export class NodeViews implements NfsExports {
       const { owner, access } = common.shared;
       return { owner, tree: this.sharedTree(node, common.shared), access, within: common.within };
     }
+    this.work.check(node.name);
     const wanted = named ?? this.lastVersion(node) ?? this.images.current(node.profile.image);
     const view = wanted === undefined ? undefined : this.opened(node, wanted);
     if (view === undefined) return undefined;
     // The node boots, so no program has files open any more that were removed before.
-    if (named !== undefined) removeLeftOpen(view.tree, view.store.leftOpen);
+    if (named !== undefined) view.store.leftOpen.removeFrom(view.tree);
     const within = named === undefined ? path : rest.join('/');
     return { owner: node.id, tree: view.tree, access: node.profile.rootAccess, within };
   };
@@ -108,6 +112,7 @@ export class NodeViews implements NfsExports {
     if (node === undefined) return undefined;
     if (owner >= firstSharedOwner) return this.sharedView(node, owner);
     if (node.id !== owner) return undefined;
+    this.work.check(node.name);
     const version = this.lastVersion(node);
     const tree = version === undefined ? undefined : this.opened(node, version)?.tree;
     return tree?.generation === generation ? { tree, access: node.profile.rootAccess } : undefined;
@@ -163,43 +168,72 @@ export class NodeViews implements NfsExports {
     return undefined;
   }
 
+  /** Returns the node's view over a version. If that is not open, begins to open it and throws `NotReady`. */
   private opened(node: Node, version: ImageVersion): View | undefined {
     const known = this.open.get(node.name);
     if (known?.version === version) return known;
     const base = this.images.base(version);
     if (base === undefined) return undefined;
-    if (known !== undefined) this.release(known);
-    const { directory, published } = this.live;
-    const client = tagClient(published.farm, node);
-    const isReadByBackup = isHeld(directory);
-    const store = PrivateStore.open(privateDirectory(directory, node.name), base, client, this.privateFiles, isReadByBackup);
-    if (isReadByBackup) this.letGoLater();
+    const client = tagClient(this.live.published.farm, node);
+    return this.work.open(node.name, async () => {
+      if (known !== undefined) await this.release(known);
+      await this.openView(node, version, base, client);
+    });
+  }
+
+  private async openView(node: Node, version: ImageVersion, base: Base, client: TagClient): Promise<void> {
+    const { directory } = this.live;
+    const store = await inTurns(PrivateStore.opening(privateDirectory(directory, node.name), base, client, this.privateFiles));
+    await store.catchUp();
+    if (isHeld(directory)) {
+      store.hold();
+      this.letGoLater();
+    }
+    // Removes the contents that a crash has left. A full disk may need their room before any change succeeds.
+    if (store.unused.hasFree) store.stable().catch((error: unknown) => this.logFault(error));
     const quota = (): Quota => this.live.published.byName.get(node.name)?.profile.quota ?? node.profile.quota;
     const { imageFiles, fileCache, clock, disk } = this;
     const tree = new LayeredTree({ store, client, imageFiles, fileCache, clock, disk, quota });
-    const view = { node, version, store, tree, client };
-    this.open.set(node.name, view);
-    return view;
+    this.open.set(node.name, { node, version, store, tree, client });
   }
 
-  /** Shows new overlays to running nodes. Closes the views of nodes that have left the farm, or have another address or id. */
   private republish(published: Published): void {
     this.images.replaceOverlay(published.overlay);
-    for (const [name, view] of this.open) {
-      const node = published.byName.get(name);
-      const base = node?.id === view.node.id && node.address === view.node.address ? this.images.base(view.version) : undefined;
-      const isSame = node !== undefined && isDeepStrictEqual(tagClient(published.farm, node), view.client);
-      // A node with other groups or another full name gets other versions of tagged files. Its view is opened anew, and file handles stay valid.
-      if (base === undefined || !isSame) this.release(view);
-      else view.store.replaceBase(base);
-    }
+    for (const name of new Set([...this.open.keys(), ...this.work.busy])) this.order(name, () => this.renew(name));
     this.shared.keep(new Set(published.farm.profiles.flatMap((profile) => mountable(profile).map(({ path }) => path))));
   }
 
+  /** Shows new overlays to a running node. Closes its view if it has left the farm, or has another address or id. */
+  private async renew(name: string): Promise<void> {
+    const view = this.open.get(name);
+    if (view === undefined) return;
+    const { farm, byName } = this.live.published;
+    const node = byName.get(name);
+    const base = node?.id === view.node.id && node.address === view.node.address ? this.images.base(view.version) : undefined;
+    const isSame = node !== undefined && isDeepStrictEqual(tagClient(farm, node), view.client);
+    // A node with other groups or another full name gets other versions of tagged files. Its view is opened anew, and file handles stay valid.
+    if (base === undefined || !isSame) return this.release(view);
+    try {
+      await inTurns(view.store.replacingBase(base));
+      await view.store.catchUp();
+    } catch (error) {
+      await this.release(view);
+      throw error;
+    }
+  }
+
   /** Closes a view. The next request opens it anew. */
-  private release(view: View): void {
+  private async release(view: View, how: 'close' | 'abandon' = 'close'): Promise<void> {
     this.open.delete(view.node.name);
-    view.store.close().catch((error: unknown) => this.log('error', 'private.close', { node: view.node.name, error: sentence(error) }));
+    await view.store[how]().catch((error: unknown) => this.log('error', 'private.close', { node: view.node.name, error: sentence(error) }));
+  }
+
+  private order(name: string, work: () => Promise<void>): void {
+    this.work.run(name, work).catch((error: unknown) => this.logFault(error));
+  }
+
+  private logFault(error: unknown): void {
+    this.log('error', 'nfs.fault', { error: sentence(error) });
   }
 
   /** Keeps the files of all private trees as they are until the backup ends that reads them, and holds the journals of `nodes`. */
@@ -220,27 +254,28 @@ export class NodeViews implements NfsExports {
   }
 
   /** Removes all files that a node has written. File handles that a running node still has for them are stale. */
-  async wipe(name: string): Promise<void> {
-    const view = this.open.get(name);
-    this.open.delete(name);
-    removePrivate(this.live.directory, name);
-    this.log('warn', 'private.wiped', { node: name, mounted: view !== undefined });
-    await view?.store.abandon();
+  wipe(name: string): Promise<void> {
+    return this.work.run(name, async () => {
+      const view = this.open.get(name);
+      if (view !== undefined) await this.release(view, 'abandon');
+      await inTurns(removingPrivate(this.live.directory, name));
+      this.log('warn', 'private.wiped', { node: name, mounted: view !== undefined });
+    });
   }
 
   /** Gives up the view of a node whose private tree somebody has removed or replaced on disk: the tree in memory could never be written. */
-  private checkPlace(name: string): void {
+  private async checkPlace(name: string): Promise<void> {
     const view = this.open.get(name);
     if (view === undefined || view.store.isInPlace()) return;
-    this.open.delete(name);
     const remedy = `restart ${name}: its root begins anew; next time use: farm private wipe ${name}`;
     this.log('error', 'private.removed', { node: name, remedy });
-    view.store.abandon().catch((error: unknown) => this.log('error', 'private.close', { node: name, error: sentence(error) }));
+    await this.release(view, 'abandon');
   }
 
   async close(): Promise<void> {
-    clearInterval(this.holding);
     this.watcher.close();
+    await this.work.finished();
+    clearInterval(this.holding);
     this.imageFiles.close();
     await Promise.all([this.shared.close(), ...[...this.open.values()].map(({ store }) => store.close())]);
     this.open.clear();

@@ -22,4 +22,15 @@ export class ChangeClock {
     this.last = isLater(now, this.last) || wasSetBack ? now : nextTime(this.last);
     return this.last;
   }
+
+  /** Returns the times of an object whose bytes are changed now. */
+  modified(): { readonly mtime: Timestamp; readonly ctime: Timestamp } {
+    const now = this.now();
+    return { mtime: now, ctime: now };
+  }
+
+  /** Returns the time that a client asks for. */
+  chosen(time: Timestamp | 'now' | undefined): Timestamp | undefined {
+    return time === 'now' ? this.now() : time;
+  }
 }

@@ -1,6 +1,8 @@
 // The changes that the journal of a private tree records, and their reader. docs/decisions/private-tree.md
+
 import { WireError } from '../../base/errors.ts';
 import type { Attributes, Kind, Name, ObjectId, Timestamp } from '../tree.ts';
+import { areDeltas, fileColumns, unsignedColumns } from './rows.ts';
 
 /** An object that the node created, or an object of the base that it changed. The latter keeps its id. */
 export interface PrivateObject extends Attributes {
@@ -18,6 +20,10 @@ export type Change =
   /** Creates or replaces an object. `path` is the stored path of an object that the base has too. */
   | { readonly put: PrivateObject; readonly path?: string }
   | { readonly name: readonly [directory: ObjectId, name: Name, id: ObjectId, cookie: number] }
+  /** Does `put` for several files of the node's own, given as the deltas of their rows (rows.ts). It frees no content. */
+  | { readonly files: readonly number[] }
+  /** Does `name` for several names of one directory. Ids and cookies are deltas. */
+  | { readonly names: readonly [directory: ObjectId, names: readonly Name[], ids: readonly number[], cookies: readonly number[]] }
   /** Hides the base's entry of this name. */
   | { readonly whiteout: readonly [directory: ObjectId, name: Name] }
   | { readonly unname: readonly [directory: ObjectId, name: Name] }
@@ -46,6 +52,8 @@ function isChange(value: unknown): value is Change {
   if ('unname' in value) return isPlace(value.unname);
   if ('written' in value) return isWhole(value.written);
   if ('drop' in value) return isWhole(value.drop);
+  if ('files' in value) return areDeltas(value.files, fileColumns, unsignedColumns);
+  if ('names' in value) return Array.isArray(value.names) && areNames(value.names);
   return 'start' in value && isStart(value.start);
 }
 
@@ -55,6 +63,11 @@ function isWhole(value: unknown): value is number {
 
 function isPlace(value: unknown): value is readonly unknown[] {
   return Array.isArray(value) && isWhole(value[0]) && typeof value[1] === 'string';
+}
+
+function areNames([directory, names, ids, cookies]: readonly unknown[]): boolean {
+  if (!isWhole(directory) || !Array.isArray(names) || !names.every((name) => typeof name === 'string')) return false;
+  return [ids, cookies].every((column) => areDeltas(column, 1) && column.length === names.length);
 }
 
 function isStart(value: unknown): boolean {

@@ -1,12 +1,16 @@
 // Stores the bytes of files that a node has written. Each content is a file in one directory, named by its number.
-import { closeSync, existsSync, fstatSync, fsync, fsyncSync, ftruncateSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+
+import { closeSync, existsSync, fstatSync, fsync, fsyncSync, ftruncateSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { filesIn } from '../../base/directory-files.ts';
 import { systemCode } from '../../base/errors.ts';
 import { directoryToDisk } from '../../base/journal.ts';
 import { giveToOwner, makeOwnedDirectory } from '../../base/owner.ts';
+import { atOnce, forEach, type Steps } from '../../base/steps.ts';
 import type { Content } from '../base.ts';
+import { NumberMap } from '../large-maps.ts';
 import { ioError, OpenFiles, readFully, writeFully } from '../open-files.ts';
 import { fromNanoseconds } from '../timestamp.ts';
 import type { Timestamp } from '../tree.ts';
@@ -25,7 +29,7 @@ export class Contents {
   private readonly directory: string;
   private readonly files: OpenFiles;
   /** Contents that may not be on disk yet: written since the last sync, or by an earlier process. */
-  private readonly unsynced = new Set<number>();
+  private readonly unsynced = new NumberMap<true>();
   /** Contents that must be on disk before the journal is: they were copied or truncated, and the journal already says so. A subset of `unsynced`. */
   private readonly promised = new Set<number>();
   /** Promised contents whose sync is running. */
@@ -45,7 +49,7 @@ export class Contents {
   }
 
   private path(content: number): string {
-    return join(this.directory, content.toString(16));
+    return `${this.directory}/${content.toString(16)}`;
   }
 
   private open(content: number): number {
@@ -79,7 +83,7 @@ export class Contents {
   /** Writes all of `bytes`. If it throws, the content has at most its former `size`. */
   write(content: number, bytes: Buffer, offset: number, size: number): void {
     const fd = this.open(content);
-    this.unsynced.add(content);
+    this.unsynced.set(content, true);
     try {
       writeFully(fd, bytes, offset);
     } catch (error) {
@@ -91,7 +95,7 @@ export class Contents {
 
   resize(content: number, size: number): void {
     const fd = this.open(content);
-    this.unsynced.add(content);
+    this.unsynced.set(content, true);
     this.promised.add(content);
     try {
       ftruncateSync(fd, size);
@@ -112,10 +116,7 @@ export class Contents {
   adopt(content: number, source: Content, size: number): void {
     const beside = this.beside(content);
     try {
-      const steps = copyContent(beside, source, size);
-      let step = steps.next();
-      while (step.done !== true) step = steps.next();
-      syncAndClose(step.value);
+      syncAndClose(atOnce(copyContent(beside, source, size)));
       this.begin(content, beside);
     } catch (error) {
       rmSync(beside, { force: true });
@@ -154,7 +155,7 @@ export class Contents {
   private begin(content: number, beside: string): void {
     giveToOwner(beside, this.directory);
     renameSync(beside, this.path(content));
-    this.unsynced.add(content);
+    this.unsynced.set(content, true);
     this.promised.add(content);
     this.namesUnsynced = true;
   }
@@ -169,6 +170,15 @@ export class Contents {
   remove(content: number): void {
     this.forget(content);
     rmSync(this.path(content), { force: true });
+  }
+
+  /** Removes contents until they are closed. The next opening finds the rest. */
+  *removing(contents: readonly number[]): Steps {
+    for (const content of contents) {
+      if (this.isClosed) return;
+      this.remove(content);
+      yield;
+    }
   }
 
   /**
@@ -198,7 +208,7 @@ export class Contents {
       this.files.check(this.path(content));
       await this.syncNames();
     } catch (error) {
-      this.unsynced.add(content);
+      this.unsynced.set(content, true);
       if (isPromised) this.promised.add(content);
       throw ioError(error);
     } finally {
@@ -224,37 +234,33 @@ export class Contents {
     await Promise.all([...new Set([...this.promised, ...this.syncingPromised])].map((content) => this.sync(content)));
   }
 
-  /**
-   * Cleans the directory when the store is opened: removes half copies, and contents with numbers from `next` on, which the journal never recorded. Returns
-   * the remaining contents that are not `wanted`.
-   */
-  tidy(wanted: ReadonlySet<number>, next: number): number[] {
-    const unused: number[] = [];
-    for (const file of readdirSync(this.directory)) {
-      const content = numberOf(file);
-      if (content === undefined || content >= next) rmSync(join(this.directory, file), { force: true });
-      else if (wanted.has(content)) this.unsynced.add(content);
-      else unused.push(content);
-    }
-    return unused;
+  /** Makes the next `sync` ask the disk, because an earlier process may have written the content. */
+  doubt(content: number): void {
+    this.unsynced.set(content, true);
   }
 
-  /** Reads size, bytes on disk and time of all contents. */
-  found(): ReadonlyMap<number, Found> {
-    const found = new Map<number, Found>();
-    for (const file of readIfThere(this.directory)) {
-      const content = numberOf(file);
-      const stat = statSync(join(this.directory, file), { bigint: true, throwIfNoEntry: false });
-      if (content === undefined || stat === undefined) continue;
-      found.set(content, { size: Number(stat.size), mtime: fromNanoseconds(stat.mtimeNs), allocated: Number(stat.blocks) * sectorBytes });
+  /** Removes half copies when the store is opened, and gives the number of each content to `found`. */
+  tidy(found: (content: number) => void): Steps {
+    return forEach(filesIn(this.directory), (file) => {
+      if (/^[0-9a-f]{1,13}$/.test(file)) found(Number.parseInt(file, 16));
+      else rmSync(join(this.directory, file), { force: true });
+    });
+  }
+
+  /** Reads size, bytes on disk and time of a content; undefined if it has no file. */
+  found(content: number): Found | undefined {
+    try {
+      const stat = statSync(this.path(content), { bigint: true, throwIfNoEntry: false });
+      return stat && { size: Number(stat.size), mtime: fromNanoseconds(stat.mtimeNs), allocated: Number(stat.blocks) * sectorBytes };
+    } catch (error) {
+      throw ioError(error);
     }
-    return found;
   }
 
   /** Closes all files. Another program may use the directory from now on. */
   close(): void {
     this.isClosed = true;
-    this.files.close(join(this.directory, '/'));
+    this.files.close(`${this.directory}/`);
   }
 }
 
@@ -263,18 +269,5 @@ function syncAndClose(fd: number): void {
     fsyncSync(fd);
   } finally {
     closeSync(fd);
-  }
-}
-
-function numberOf(file: string): number | undefined {
-  return /^[0-9a-f]{1,13}$/.test(file) ? Number.parseInt(file, 16) : undefined;
-}
-
-function readIfThere(directory: string): readonly string[] {
-  try {
-    return readdirSync(directory);
-  } catch (error) {
-    if (systemCode(error) !== 'ENOENT') throw error;
-    return [];
   }
 }

@@ -26,7 +26,7 @@ export function differences(state: PrivateState, base: Base, client: TagClient):
   const tree = new Names(state, base, client);
   const found = new Map<string, Difference>();
   for (const difference of nameDifferences(state, base, tree)) found.set(difference.path, difference);
-  for (const object of state.objects.values()) {
+  for (const object of state.objects.others.values()) {
     const what = changesOf(object, base);
     if (what.length === 0 || !tree.isReachable(object.id)) continue;
     const path = tree.path(object.id);
@@ -38,8 +38,9 @@ export function differences(state: PrivateState, base: Base, client: TagClient):
 function* nameDifferences(state: PrivateState, base: Base, tree: Names): Iterable<Difference> {
   for (const [directory, entries] of state.names) {
     if (!tree.isReachable(directory)) continue;
+    const above = tree.path(directory);
     for (const [name, entry] of entries) {
-      const path = `${tree.path(directory)}/${name}`;
+      const path = `${above}/${name}`;
       const hidden = tree.below(directory, name);
       if (entry !== 'whiteout') yield named(state, base, tree, path, entry.id, hidden);
       else if (hidden !== undefined && !tree.isNamed(hidden)) yield { path, change: 'deleted', kind: tree.kind(hidden), ...sizeBelow(base, hidden) };
@@ -82,20 +83,21 @@ class Names {
   private readonly state: PrivateState;
   private readonly base: Base;
   private readonly client: TagClient;
-  /** First name that the private tree gives to an object. */
+  /** First name that the private tree gives to a directory, or to an object of the base. */
   private readonly places = new Map<ObjectId, readonly [directory: ObjectId, name: Name]>();
 
   constructor(state: PrivateState, base: Base, client: TagClient) {
     this.state = state;
     this.base = base;
     this.client = client;
+    const isWanted = (id: ObjectId) => (id < firstPrivateId || state.objects.others.has(id)) && !this.places.has(id);
     for (const [directory, entries] of state.names) {
-      for (const [name, entry] of entries) if (entry !== 'whiteout' && !this.places.has(entry.id)) this.places.set(entry.id, [directory, name]);
+      for (const [name, entry] of entries) if (entry !== 'whiteout' && isWanted(entry.id)) this.places.set(entry.id, [directory, name]);
     }
   }
 
   kind(id: ObjectId): Kind {
-    return this.state.objects.get(id)?.kind ?? this.base.object(id)?.kind ?? 'file';
+    return this.state.objects.kind(id) ?? this.base.object(id)?.kind ?? 'file';
   }
 
   isNamed(id: ObjectId): boolean {

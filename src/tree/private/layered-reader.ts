@@ -7,7 +7,6 @@ import { type Base, type BaseObject, type Content, firstPrivateId } from '../bas
 import type { FileCache } from '../file-cache.ts';
 import { type OpenFiles, readFully } from '../open-files.ts';
 import { type Attributes, type DirectoryEntry, type Name, nameMax, type ObjectId, TreeError } from '../tree.ts';
-import { OwnListings } from './own-listings.ts';
 import type { PrivateStore } from './private-store.ts';
 import { type DiskSpace, type Quota, unlimited } from './quota.ts';
 
@@ -33,7 +32,6 @@ export class LayeredReader {
   private readonly client: TagClient;
   private readonly imageFiles: OpenFiles;
   private readonly fileCache: FileCache | undefined;
-  private readonly listings = new OwnListings();
   protected readonly clock: Clock;
   protected readonly disk: DiskSpace;
   protected readonly quota: () => Quota;
@@ -114,7 +112,7 @@ export class LayeredReader {
     if (below !== undefined && cookie < firstPrivateId) {
       for (const entry of below.visible(this.client, cookie)) if (!own?.has(entry.name) && !this.store.isDropped(entry.id)) yield entry;
     }
-    if (own !== undefined) yield* this.listings.after(own, cookie);
+    if (own !== undefined) yield* own.listed(cookie);
   }
 
   readlink(id: ObjectId): string {

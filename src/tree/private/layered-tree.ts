@@ -1,18 +1,8 @@
 // A node's root as it is served: the private tree of the node over the base that all nodes share.
 // Changes go to the private tree. An object of the base is copied there at its first change. Reading is in layered-reader.ts.
+import { isDeepStrictEqual } from 'node:util';
 import type { Content } from '../base.ts';
-import {
-  type AttributeChange,
-  type Name,
-  type NewObject,
-  nameMax,
-  type ObjectId,
-  type Space,
-  type Timestamp,
-  type Tree,
-  TreeError,
-  type TreeUser,
-} from '../tree.ts';
+import { type AttributeChange, type Name, type NewObject, nameMax, type ObjectId, type Space, type Tree, TreeError, type TreeUser } from '../tree.ts';
 import { UserViews } from '../user-views.ts';
 import { ChangeClock } from './change-clock.ts';
 import type { Change, PrivateObject } from './changes.ts';
@@ -53,10 +43,10 @@ export class LayeredTree extends LayeredReader implements Tree {
     try {
       allocated = this.store.write(object, bytes, offset);
     } catch (error) {
-      this.store.touch({ ...object, ...this.changedNow() });
+      this.store.touch({ ...object, ...this.times.modified() });
       throw error;
     }
-    this.store.touch({ ...object, allocated, size: Math.max(object.size, end), ...this.changedNow() });
+    this.store.touch({ ...object, allocated, size: Math.max(object.size, end), ...this.times.modified() });
   }
 
   ready(id: ObjectId): Promise<void> | undefined {
@@ -78,8 +68,9 @@ export class LayeredTree extends LayeredReader implements Tree {
     const copy = await this.store.copy(source, size);
     if (copy === undefined) return;
     // Another call may have changed or removed the file, or new overlays have other bytes for it.
-    const isSame = before.content === 'base' ? !this.store.isDropped(id) && this.base.object(id)?.content === source : this.store.object(id) === before;
-    const object = isSame ? this.privateObject(id) : undefined;
+    const isSame =
+      before.content === 'base' ? !this.store.isDropped(id) && this.base.object(id)?.content === source : isDeepStrictEqual(this.store.object(id), before);
+    const object = isSame && !this.store.isAdapting ? this.privateObject(id) : undefined;
     if (object !== undefined && object.content === before.content && object.size === size) this.store.commit([{ put: { ...object, ...copy } }]);
     else this.store.dispose(copy.content);
   }
@@ -146,8 +137,8 @@ export class LayeredTree extends LayeredReader implements Tree {
       size,
       allocated: content !== undefined && size > 0 ? this.store.resize(content, size) : undefined,
       device: 'device' in object ? object.device : undefined,
-      atime: this.time(change.atime) ?? now,
-      mtime: this.time(change.mtime) ?? now,
+      atime: this.times.chosen(change.atime) ?? now,
+      mtime: this.times.chosen(change.mtime) ?? now,
       ctime: now,
       parent: directory,
       target: object.kind === 'symlink' ? object.target : undefined,
@@ -171,8 +162,8 @@ export class LayeredTree extends LayeredReader implements Tree {
       mode: change.mode ?? object.mode,
       uid: change.uid ?? object.uid,
       gid: change.gid ?? object.gid,
-      atime: this.time(change.atime) ?? object.atime,
-      mtime: this.time(change.mtime) ?? (change.size === undefined ? object.mtime : now),
+      atime: this.times.chosen(change.atime) ?? object.atime,
+      mtime: this.times.chosen(change.mtime) ?? (change.size === undefined ? object.mtime : now),
       ctime: now,
     };
     this.store.commit([{ put }]);
@@ -283,15 +274,6 @@ export class LayeredTree extends LayeredReader implements Tree {
 
   commit(id: ObjectId): Promise<void> {
     return this.store.sync(id);
-  }
-
-  private changedNow(): { readonly mtime: Timestamp; readonly ctime: Timestamp } {
-    const now = this.times.now();
-    return { mtime: now, ctime: now };
-  }
-
-  private time(time: Timestamp | 'now' | undefined): Timestamp | undefined {
-    return time === 'now' ? this.times.now() : time;
   }
 }
 

@@ -1,66 +1,67 @@
 // Stores what one node has written: names and attributes in a journal, and a file for each content.
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
+import { forEach, inTurns, type Steps } from '../../base/steps.ts';
 import type { TagClient } from '../../overlay/tags/tags.ts';
-import { type Base, basePath, type Content, firstPrivateId, lastPrivateNumber } from '../base.ts';
+import { type Base, type Content, lastPrivateNumber } from '../base.ts';
 import { ioError, type OpenFiles } from '../open-files.ts';
-import type { Name, ObjectId } from '../tree.ts';
+import type { ObjectId } from '../tree.ts';
 import type { Change, PrivateObject } from './changes.ts';
 import { Contents } from './contents.ts';
-import { leftOpen } from './left-open.ts';
-import { inBlocks, type PrivateEntry, PrivateState, stateAfter, type Usage } from './private-state.ts';
-import { recovered, sparse } from './read-private.ts';
-import { isOver, rebase } from './rebase.ts';
+import type { LeftOpen } from './left-open.ts';
+import type { PrivateNames } from './private-names.ts';
+import { inBlocks, PrivateState, type Usage } from './private-state.ts';
+import { rebase, withPath } from './rebase.ts';
 import { reconcile } from './reconcile.ts';
+import { Recovery, sparse } from './recovery.ts';
+import { writtenAtOnce, writtenFiles } from './snapshot.ts';
 import { StateJournal } from './state-journal.ts';
 import { UnusedContents } from './unused-contents.ts';
-
-/** Most files whose sizes and times one entry of the journal records when the store is closed: an entry must fit into one string. */
-const closedAtOnce = 1000;
 
 export class PrivateStore {
   private currentBase: Base;
   /** Random number made with the store, which tells it from an earlier store of the same node that was wiped. */
   readonly epoch: number;
   private readonly client: TagClient;
-  private state: PrivateState;
   private readonly journal: StateJournal;
   private readonly contents: Contents;
+  private readonly recovery: Recovery;
+  /** The store is being adapted to another base, and must not be changed. */
+  isAdapting = false;
   readonly unused = new UnusedContents();
-  /** The store is closed, and another one may already use the directory. */
-  private isClosed = false;
 
-  private constructor(directory: string, base: Base, client: TagClient, files: OpenFiles | undefined, isHeld: boolean) {
+  private constructor(base: Base, client: TagClient, journal: StateJournal, contents: Contents) {
     this.currentBase = base;
     this.client = client;
-    this.contents = new Contents(join(directory, 'content'), 'owner', files);
-    const state = new PrivateState();
-    this.journal = new StateJournal(
-      join(directory, 'journal'),
-      (changes) => state.applyAll(changes),
-      () => this.state.snapshot(),
-    );
-    this.state = state;
+    this.journal = journal;
+    this.contents = contents;
+    this.recovery = new Recovery(contents);
     const { start } = this.state;
     this.epoch = start?.epoch ?? randomBytes(4).readUInt32BE(0);
     this.state.start = { version: base.version, epoch: this.epoch };
-    if (isHeld) {
-      // A journal that was rewritten since the backup began may not know the last contents any more.
-      for (const content of this.contents.found().keys()) this.state.nextContent = Math.max(this.state.nextContent, content + 1);
-      this.hold();
-    }
-    this.recoverContents();
-    if (start === undefined) this.journal.record([{ start: { ...this.state.start, next: this.state.ids.unused } }]);
-    else this.journal.isBehind = start.version !== base.version;
-    this.reconcile();
+    if (start === undefined) journal.record([{ start: { ...this.state.start, next: this.state.ids.unused } }]);
+    else if (start.version !== base.version) journal.fallBehind();
   }
 
   /**
-   * Opens the store in `directory` over `base`, as `client` sees it. Changes that were made over another version of the image are carried over by path.
-   * `files` keeps the contents open, for several stores together. `isHeld`: as after `hold`.
+   * Opens the store in `directory` over `base`, as `client` sees it. Changes that were made over another version of the image are carried over by path;
+   * `catchUp` stores the result. `files` keeps the contents open, for several stores together.
    */
-  static open(directory: string, base: Base, client: TagClient, files?: OpenFiles, isHeld = false): PrivateStore {
-    return new PrivateStore(directory, base, client, files, isHeld);
+  static *opening(directory: string, base: Base, client: TagClient, files?: OpenFiles): Steps<PrivateStore> {
+    const contents = new Contents(join(directory, 'content'), 'owner', files);
+    const store = new PrivateStore(base, client, yield* StateJournal.opening(join(directory, 'journal'), new PrivateState()), contents);
+    try {
+      yield* store.recovery.begin(store.state, store.unused);
+      yield* store.adapt(base);
+      return store;
+    } catch (error) {
+      void Promise.allSettled([store.abandon()]); // frees the descriptor; nothing was promised, and the caller gets the first error
+      throw error;
+    }
+  }
+
+  private get state(): PrivateState {
+    return this.journal.state;
   }
 
   /** Leaves the files of all contents as they are until `unused.letGo`, so that a backup has them as of one moment. */
@@ -72,38 +73,40 @@ export class PrivateStore {
     return this.currentBase;
   }
 
-  /** Replaces the base by the same version of the image with other overlays. The node sees their changes at once. */
-  replaceBase(base: Base): void {
-    const before = this.currentBase;
+  /** Replaces the base by the same version of the image with other overlays; `catchUp` stores the result. */
+  *replacingBase(base: Base): Steps {
+    this.isAdapting = true;
+    let isSame = true;
+    yield* forEach(this.state.paths.keys(), (id) => {
+      isSame &&= this.currentBase.object(id) === base.object(id);
+    });
+    if (!isSame) yield* this.adapt(base);
     this.currentBase = base;
-    const isSame = [...this.state.objects.keys(), ...this.state.dropped].every((id) => id >= firstPrivateId || before.object(id) === base.object(id));
-    if (!isSame) this.reconcile();
+    this.isAdapting = false;
   }
 
-  /** Adapts the state to the present base. If the disk is full, the result is in memory only, so that nodes can go on reading. */
-  private reconcile(): void {
-    const isMoved = this.rebase();
-    if (isMoved) this.journal.isBehind = true;
-    const changes = reconcile(this.state, this.currentBase, this.client, isMoved).map((change) => this.withPath(change));
-    if (changes.length > 0) this.journal.record(changes);
-    for (const change of changes) this.apply(change);
-    this.journal.catchUp();
+  /** Adapts the state to a base. If the disk is full, the result is in memory only, so that nodes can go on reading. */
+  private *adapt(base: Base): Steps {
+    const state = yield* rebase(this.state, base);
+    const isMoved = state !== this.state;
+    const unused: (number | undefined)[] = [];
+    yield* forEach(yield* reconcile(state, base, this.client, isMoved), (correction) => {
+      const change = withPath(correction, base);
+      if (!isMoved) this.journal.record([change]);
+      unused.push(state.apply(change));
+    });
+    if (isMoved) this.journal.fallBehind(state);
+    yield* forEach(unused, (content) => this.release(content));
   }
 
-  /** Finds the changed objects in the present base (rebase.ts). Returns true if any object has another id now. */
-  private rebase(): boolean {
-    if (isOver(this.state, this.currentBase)) return false;
-    const changes = [...this.state.snapshot()].flat();
-    const moved = rebase(changes, this.currentBase);
-    if (moved === changes) return false;
-    this.state = stateAfter(moved.map((change) => this.withPath(change)));
-    this.state.start = { version: this.currentBase.version, epoch: this.epoch };
-    if (this.state.nextCookie > lastPrivateNumber) this.state.renewCookies();
-    return true;
+  /** Rewrites the journal in turns if it describes the tree over another base. Begins to shorten a long one. */
+  async catchUp(): Promise<void> {
+    await this.journal.catchUp();
+    this.journal.shorten();
   }
 
   object(id: ObjectId): PrivateObject | undefined {
-    return this.state.objects.get(id);
+    return this.recovery.object(this.state, id);
   }
 
   isDropped(id: ObjectId): boolean {
@@ -111,7 +114,7 @@ export class PrivateStore {
   }
 
   /** Returns the node's names in a directory, with whiteouts, in the order of their cookies. Undefined if the node changed no name there. */
-  entries(directory: ObjectId): ReadonlyMap<Name, PrivateEntry> | undefined {
+  entries(directory: ObjectId): PrivateNames | undefined {
     return this.state.names.get(directory);
   }
 
@@ -121,8 +124,8 @@ export class PrivateStore {
   }
 
   /** The places of files that the node removed while they were open. */
-  get leftOpen(): ReturnType<typeof leftOpen> {
-    return leftOpen(this.state.names);
+  get leftOpen(): LeftOpen {
+    return this.state.leftOpen;
   }
 
   get usage(): Usage {
@@ -142,33 +145,26 @@ export class PrivateStore {
   newCookie(): number {
     if (this.state.nextCookie > lastPrivateNumber) {
       this.state.renewCookies();
-      this.journal.isBehind = true;
+      this.journal.fallBehind();
     }
     return this.state.nextCookie++;
   }
 
-  /** Writes `changes` to the journal as one entry and applies them. */
-  commit(changes: readonly Change[]): void {
-    const recorded = changes.map((change) => this.withPath(change));
+  /** Writes `changes` to the journal as one entry and applies them. Sizes and times of written files go before, if `writtenMax` have gathered. */
+  commit(changes: readonly Change[], writtenMax = writtenAtOnce): void {
+    const settled = this.state.written.size >= writtenMax ? writtenFiles(this.state) : [];
+    const recorded = [...settled, ...changes.map((change) => withPath(change, this.currentBase))];
     try {
       this.journal.append(recorded);
     } catch (error) {
       this.discard(changes);
       throw ioError(error);
     }
-    for (const change of recorded) this.apply(change);
+    for (const change of recorded) this.release(this.state.apply(change));
     this.journal.shorten();
   }
 
-  /** Adds the path of an object of the base, by which the object is found in another version of the image. */
-  private withPath(change: Change): Change {
-    const id = 'put' in change ? change.put.id : 'drop' in change ? change.drop : firstPrivateId;
-    const object = id < firstPrivateId ? this.currentBase.object(id) : undefined;
-    return object === undefined ? change : { ...change, path: basePath(this.currentBase, object) };
-  }
-
-  private apply(change: Change): void {
-    const unused = this.state.apply(change);
+  private release(unused: number | undefined): void {
     if (unused === undefined) return;
     this.contents.forget(unused);
     this.unused.add([unused]);
@@ -249,48 +245,32 @@ export class PrivateStore {
       this.unused.add(unused);
       throw error;
     }
-    if (!this.isClosed) for (const content of unused) this.contents.remove(content);
+    if (unused.length > 0) await inTurns(this.contents.removing(unused));
   }
 
   /** Settles when an object's bytes are on disk, with its attributes and names. */
   async sync(id: ObjectId): Promise<void> {
-    const content = this.state.objects.get(id)?.content;
-    if (typeof content === 'number') await this.contents.sync(content);
-    await this.stable();
-  }
-
-  /** Takes sizes from the inodes of the contents after a restart, and also times if a file was written since the journal recorded them. */
-  private recoverContents(): void {
-    const { objects, written } = this.state;
-    const wanted = new Set([...objects.values()].flatMap(({ content }) => (typeof content === 'number' ? [content] : [])));
-    const unused = this.contents.tidy(wanted, this.state.nextContent);
-    this.unused.add(unused);
-    if (unused.length > 0) this.stable().catch(() => {}); // the next caller of `stable` gets the error
-    const found = this.contents.found();
-    for (const object of [...objects.values()]) {
-      if (typeof object.content === 'number') this.state.set(recovered(object, found.get(object.content), written.has(object.id)));
+    const object = this.object(id);
+    if (typeof object?.content === 'number') {
+      if (object.size > 0 && this.recovery.isOld(object.content)) this.contents.doubt(object.content);
+      await this.contents.sync(object.content);
     }
+    await this.stable();
   }
 
   /** Closes the store. Before that, records the exact sizes and times of all written files. */
   async close(): Promise<void> {
-    const puts = [...this.state.written].flatMap((id) => this.state.objects.get(id) ?? []).map((put): Change => ({ put }));
-    this.end();
+    this.journal.end();
     try {
-      for (let done = 0; done < puts.length; done += closedAtOnce) this.commit(puts.slice(done, done + closedAtOnce));
+      while (this.state.written.size > 0) this.commit([], 1);
     } finally {
       await this.contents.syncPromised().finally(() => this.abandon());
     }
   }
 
-  private end(): void {
-    this.isClosed = true;
-    this.journal.end();
-  }
-
   /** Closes the store without recording anything, because its directory was removed. */
   async abandon(): Promise<void> {
-    this.end();
+    this.journal.end();
     this.contents.close();
     await this.journal.close();
   }

@@ -1,8 +1,10 @@
 // Adapts a private tree to a changed base: corrects link counts and updates copied attributes.
+import { forEach, type Steps } from '../../base/steps.ts';
 import type { TagClient } from '../../overlay/tags/tags.ts';
 import { type Base, type BaseObject, firstPrivateId } from '../base.ts';
+import { NumberMap } from '../large-maps.ts';
 import { isSameTime, nextTime } from '../timestamp.ts';
-import type { ObjectId } from '../tree.ts';
+import type { Name, ObjectId } from '../tree.ts';
 import type { Change, PrivateObject } from './changes.ts';
 import type { PrivateState } from './private-state.ts';
 
@@ -16,13 +18,10 @@ export function copiedUp(object: BaseObject): PrivateObject {
  * Returns the changes that adapt `state` to `base`; empty if there is nothing to do. `isMoved`: the private tree was carried over to another image, which can
  * take names away also from files that the node made. Otherwise these are left out, because there can be a million of them.
  */
-export function reconcile(state: PrivateState, base: Base, client: TagClient, isMoved: boolean): readonly Change[] {
-  const concerns = (id: ObjectId) => isMoved || id < firstPrivateId || state.objects.get(id)?.kind === 'directory';
-  const { names, subdirectories } = countNames(state, base, client, concerns);
-  const ids = new Set(names.keys());
-  for (const id of state.objects.keys()) if (concerns(id)) ids.add(id);
-  return [...ids].flatMap((id) => {
-    const known = state.objects.get(id);
+export function* reconcile(state: PrivateState, base: Base, client: TagClient, isMoved: boolean): Steps<readonly Change[]> {
+  const concerns = (id: ObjectId) => isMoved || id < firstPrivateId || state.objects.others.get(id)?.kind === 'directory';
+  const { names, subdirectories } = yield* countNames(state, base, client, concerns);
+  const corrections = (id: ObjectId, known: PrivateObject | undefined): readonly Change[] => {
     const below = id < firstPrivateId ? base.object(id) : undefined;
     const kind = known?.kind ?? below?.kind;
     if (kind === undefined) return [];
@@ -31,7 +30,15 @@ export function reconcile(state: PrivateState, base: Base, client: TagClient, is
     const links = (below?.links ?? 0) + (names.get(id) ?? 0);
     if (links > 0) return withLinks(known, below, links, isDropped);
     return known === undefined && isDropped ? [] : [{ drop: id }];
+  };
+  const changes: Change[] = [];
+  yield* forEach(names.keys(), (id) => {
+    if (!state.objects.has(id)) changes.push(...corrections(id, undefined));
   });
+  yield* forEach((isMoved ? state.objects : state.objects.others).values(), (object) => {
+    if (concerns(object.id)) changes.push(...corrections(object.id, object));
+  });
+  return changes;
 }
 
 function withLinks(known: PrivateObject | undefined, below: BaseObject | undefined, links: number, isDropped: boolean): readonly Change[] {
@@ -44,24 +51,37 @@ function withLinks(known: PrivateObject | undefined, below: BaseObject | undefin
 }
 
 /** Counts how the private tree changes the number of names of each object, and the number of subdirectories of each directory, compared with the base. */
-function countNames(state: PrivateState, base: Base, client: TagClient, concerns: (id: ObjectId) => boolean) {
-  const names = new Map<ObjectId, number>();
-  const subdirectories = new Map<ObjectId, number>();
+function* countNames(
+  state: PrivateState,
+  base: Base,
+  client: TagClient,
+  concerns: (id: ObjectId) => boolean,
+): Steps<Record<'names' | 'subdirectories', NumberMap<number>>> {
+  const names = new NumberMap<number>();
+  const subdirectories = new NumberMap<number>();
   const count = (directory: ObjectId, id: ObjectId, more: 1 | -1): void => {
-    const kind = state.objects.get(id)?.kind ?? base.object(id)?.kind;
+    const kind = state.objects.kind(id) ?? base.object(id)?.kind;
     const [counted, key] = kind === 'directory' ? [subdirectories, directory] : [names, id];
     counted.set(key, (counted.get(key) ?? 0) + more);
   };
   for (const [directory, entries] of state.names) {
     const below = directory < firstPrivateId ? base.object(directory)?.directory : undefined;
-    for (const [name, entry] of entries) {
+    const hide = (name: Name): void => {
       const hidden = below?.resolve(name, client)?.id;
       if (hidden !== undefined) count(directory, hidden, -1);
-      if (entry !== 'whiteout' && concerns(entry.id)) count(directory, entry.id, 1);
+    };
+    yield* forEach(entries.whiteouts, hide);
+    for (const run of entries.runs) {
+      run.names.forEach(hide);
+      for (const id of run.ids.filter(concerns)) count(directory, id, 1);
+      yield;
     }
+    yield;
   }
   // A removed directory has no whiteouts any more, so the names that it has in the base are counted here.
-  for (const directory of state.dropped) for (const { id } of base.object(directory)?.directory?.raw.values() ?? []) count(directory, id, -1);
+  yield* forEach(state.dropped, (directory) => {
+    for (const { id } of base.object(directory)?.directory?.raw.values() ?? []) count(directory, id, -1);
+  });
   return { names, subdirectories };
 }
 

@@ -1,31 +1,41 @@
 // The journal of a private tree. When it has become long, or lacks changes, it is written anew from the state in memory.
+
 import { systemCode } from '../../base/errors.ts';
 import type { Journal } from '../../base/journal.ts';
-import { openCheckedJournal } from '../checked-journal.ts';
+import type { Steps } from '../../base/steps.ts';
+import { openingCheckedJournal } from '../checked-journal.ts';
 import { ioError } from '../open-files.ts';
 import { type Change, readChanges } from './changes.ts';
+import type { PrivateState } from './private-state.ts';
+import { snapshot } from './snapshot.ts';
 
-/** The journal is rewritten when it is this many times longer than after the last time. */
-const compactFactor = 4;
-/** Size up to which the journal is never rewritten, in bytes. */
-const compactFloor = 1 << 20;
+/** The journal is rewritten when it has grown by this part of its size, and by `growthBytes`. Appended lines take ten times as long to read for each file. */
+const growthPart = 0.25;
+const growthBytes = 1 << 20;
+/** Usual bytes of a file with its name in a rewritten journal, and the further bytes of another object. */
+const usualBytes = { file: 60, other: 300 };
 
 export class StateJournal {
-  /** The journal lacks changes that are in memory: those of a new base, if the disk was full. It is rewritten before the next change. */
+  /** The state that the journal describes. */
+  state: PrivateState;
+  /** The journal lacks changes that are in memory, such as those of a new base. It is rewritten by `catchUp`, or else before the next change. */
   isBehind = false;
   private readonly journal: Journal<readonly Change[]>;
-  private readonly snapshot: () => Iterable<readonly Change[]>;
-  /** Size of the journal after it was last rewritten, in bytes. */
-  private compactedSize: number;
-  private isShortening = false;
+  /** Bytes that were appended since the last rewriting began; an estimate if an earlier process did that. */
+  private grown: number;
+  private rewriting: Promise<void> | undefined;
   /** Another journal may already use the file, which must not be replaced any more. */
   private isEnding = false;
 
-  /** Opens the journal and gives all its changes to `replay`. `snapshot` returns the changes that lead to the present state. */
-  constructor(path: string, replay: (changes: readonly Change[]) => void, snapshot: () => Iterable<readonly Change[]>) {
-    this.journal = openCheckedJournal(path, readChanges, replay);
-    this.snapshot = snapshot;
-    this.compactedSize = this.journal.size;
+  /** Opens the journal and applies all its changes to `state`. */
+  static *opening(path: string, state: PrivateState): Steps<StateJournal> {
+    return new StateJournal(yield* openingCheckedJournal(path, readChanges, (changes) => state.applyAll(changes)), state);
+  }
+
+  private constructor(journal: Journal<readonly Change[]>, state: PrivateState) {
+    this.journal = journal;
+    this.state = state;
+    this.grown = Math.max(0, journal.size - state.objects.size * usualBytes.file - state.objects.others.size * usualBytes.other);
     this.journal.appendAll([]); // writes nothing, but makes the next sync call fdatasync(2): lines of an earlier process may not be on disk yet
   }
 
@@ -37,7 +47,7 @@ export class StateJournal {
   append(changes: readonly Change[]): void {
     if (this.isBehind) this.compact();
     try {
-      this.journal.append(changes);
+      this.write(changes);
     } catch (error) {
       this.journal.stopCompacting();
       throw error;
@@ -48,56 +58,69 @@ export class StateJournal {
   record(changes: readonly Change[]): void {
     if (this.isBehind) return;
     try {
-      this.journal.append(changes);
+      this.write(changes);
     } catch (error) {
       if (systemCode(error) === undefined) throw error;
-      this.isBehind = true;
+      this.fallBehind();
     }
   }
 
+  private write(changes: readonly Change[]): void {
+    const { size } = this.journal;
+    this.journal.append(changes);
+    this.grown += this.journal.size - size;
+  }
+
+  /** Notes that the state was changed or replaced without the journal. */
+  fallBehind(state = this.state): void {
+    this.state = state;
+    this.isBehind = true;
+    this.journal.stopCompacting();
+  }
+
   /** Writes the changes that the journal lacks, if the disk has room. */
-  catchUp(): void {
-    if (!this.isBehind) return;
-    try {
-      this.compact();
-    } catch (error) {
-      if (systemCode(error) === undefined) throw error;
-    }
+  async catchUp(): Promise<void> {
+    if (this.isBehind) await this.rewriting; // it was stopped, and ends in its next turn
+    if (this.isBehind) await this.rewrite();
   }
 
   /** Begins to rewrite a journal that has become long, while the tree goes on. Must be called when all changes in the journal are in memory. */
   shorten(): void {
-    const { size } = this.journal;
-    if (this.isShortening || this.isEnding || size <= compactFloor || size <= compactFactor * this.compactedSize) return;
-    this.isShortening = true;
-    this.journal
-      .compactInTurns(this.snapshot())
+    if (this.grown > (this.journal.size - this.grown) * growthPart + growthBytes) void this.rewrite();
+  }
+
+  /** Rewrites the journal in turns. If the disk refuses that, the old file stays, and `append` or `stable` throw if it lacks anything. */
+  private rewrite(): Promise<void> {
+    if (this.isEnding) return Promise.resolve();
+    if (this.rewriting === undefined) this.grown = 0;
+    this.rewriting ??= this.journal
+      .compactInTurns(snapshot(this.state))
+      .then((isReplaced) => {
+        if (isReplaced) this.isBehind = false;
+      })
       .catch((error: unknown) => {
-        if (systemCode(error) === undefined) throw error; // on a full disk, the long journal stays
+        if (systemCode(error) === undefined) throw error;
       })
       .finally(() => {
-        this.isShortening = false;
-        this.compactedSize = this.journal.size;
+        this.rewriting = undefined;
       });
+    return this.rewriting;
   }
 
   private compact(): void {
-    this.journal.compact(this.snapshot());
+    this.journal.compact(snapshot(this.state));
     this.isBehind = false;
-    this.compactedSize = this.journal.size;
+    this.grown = 0;
   }
 
   async stable(): Promise<void> {
     try {
       await this.journal.stable();
     } catch (error) {
-      if (this.isEnding) throw ioError(error);
       // The kernel drops lines that it could not write. The whole state is in memory, so it is written to a new file.
-      try {
-        this.compact();
-      } catch {
-        throw ioError(error);
-      }
+      await this.rewrite();
+      if (this.isEnding) throw ioError(error);
+      await this.journal.stable().catch(() => Promise.reject(ioError(error)));
     }
   }
 

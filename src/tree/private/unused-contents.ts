@@ -18,16 +18,21 @@ export class UnusedContents {
   /** Keeps all contents with numbers below `next` as they are, until `letGo`. */
   hold(next: number): void {
     this.heldBelow = next;
+    this.kept = this.kept.concat(this.take());
   }
 
   letGo(): void {
     this.heldBelow = 0;
-    this.free = [...this.free, ...this.kept];
+    this.free = this.free.concat(this.kept);
     this.kept = [];
   }
 
   add(contents: readonly number[]): void {
     for (const content of contents) (this.isHeld(content) ? this.kept : this.free).push(content);
+  }
+
+  get hasFree(): boolean {
+    return this.free.length > 0;
   }
 
   /** Returns the contents that can be removed, and forgets them. */

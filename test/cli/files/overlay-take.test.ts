@@ -1,10 +1,12 @@
 // farm overlay take and edit on a farm with an image, two nodes, and files that n1 has changed.
+
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { mac } from '../../../src/base/addresses.ts';
 import { systemClock } from '../../../src/base/clock.ts';
+import { atOnce } from '../../../src/base/steps.ts';
 import { overlayCommand } from '../../../src/cli/files/overlay.ts';
 import { privateDirectory } from '../../../src/farm/config/directory.ts';
 import { tagClient } from '../../../src/farm/config/farm.ts';
@@ -45,7 +47,7 @@ async function onNode(act: (tree: LayeredTree, at: (path: string) => ObjectId) =
   const base = images.base(images.current('debian-13') ?? '');
   if (node === undefined || base === undefined) throw new Error('no n1');
   const client = tagClient(published.farm, node);
-  const store = PrivateStore.open(privateDirectory(directory, 'n1'), base, client);
+  const store = atOnce(PrivateStore.opening(privateDirectory(directory, 'n1'), base, client));
   const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: systemClock, disk: testDisk() });
   act(tree, (path) => path.split('/').reduce((id, name) => tree.lookup(id, name), tree.root));
   await tree.stable();

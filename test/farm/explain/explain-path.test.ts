@@ -1,10 +1,12 @@
 // `farm explain`: the layer and version of a file, the reasons, and the same answers as the running server.
+
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { mac } from '../../../src/base/addresses.ts';
 import { systemClock } from '../../../src/base/clock.ts';
+import { atOnce } from '../../../src/base/steps.ts';
 import { pathText } from '../../../src/cli/files/explain.ts';
 import { privateDirectory } from '../../../src/farm/config/directory.ts';
 import { tagClient } from '../../../src/farm/config/farm.ts';
@@ -68,7 +70,7 @@ function served(name: string): { readonly tree: LayeredTree; readonly store: Pri
   const base = new Images(directory, published.overlay).base('debian-13/0123456789ab');
   const node = published.byName.get(name);
   if (base === undefined || node === undefined) throw new Error(`no ${name}`);
-  const store = PrivateStore.open(privateDirectory(directory, name), base, tagClient(published.farm, node));
+  const store = atOnce(PrivateStore.opening(privateDirectory(directory, name), base, tagClient(published.farm, node)));
   const options = {
     store,
     client: tagClient(published.farm, node),

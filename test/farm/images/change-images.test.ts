@@ -1,4 +1,5 @@
 // Changing images while a farm serves them: nodes go on with the version that they booted.
+
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,6 +13,7 @@ import { Images } from '../../../src/farm/images/images.ts';
 import { LiveFarm } from '../../../src/farm/published/live.ts';
 import { recordedVersions } from '../../../src/farm/roots/private-directories.ts';
 import { NodeViews } from '../../../src/farm/roots/views.ts';
+import { whenReady } from '../../../src/nfs/not-ready.ts';
 import { makeImage } from '../../support/made-image.ts';
 
 const n1 = ipv4('10.11.0.10');
@@ -41,8 +43,8 @@ afterEach(async () => {
   rmSync(directory, { recursive: true });
 });
 
-function issue(path: string): string {
-  const tree = views.mount(n1, path, 700)?.tree;
+async function issue(path: string): Promise<string> {
+  const tree = (await whenReady(() => views.mount(n1, path, 700)))?.tree;
   if (tree === undefined) throw new Error(`${path} was refused`);
   const bytes = Buffer.alloc(16);
   return bytes.toString('latin1', 0, tree.read(tree.lookup(tree.root, 'issue'), 0, bytes));
@@ -54,32 +56,32 @@ const collect = (): readonly string[] =>
     .map(({ version }) => version);
 
 describe('a node that runs', () => {
-  it('keeps the version that it booted while others become current, and gc leaves it', () => {
+  it('keeps the version that it booted while others become current, and gc leaves it', async () => {
     useVersion(directory, `test/${a}`);
-    expect(issue(`/${images.current('test')}`)).toBe('one');
+    expect(await issue(`/${images.current('test')}`)).toBe('one');
     useVersion(directory, `test/${b}`);
     useVersion(directory, `test/${c}`);
     expect(collect()).toEqual([]);
-    expect(issue('/')).toBe('one');
+    expect(await issue('/')).toBe('one');
   });
 
-  it('keeps its version if a program on it that is not root mounts another one', () => {
-    issue(`/test/${a}`);
+  it('keeps its version if a program on it that is not root mounts another one', async () => {
+    await issue(`/test/${a}`);
     expect(views.mount(n1, `/test/${b}`, 40_000)).toBeUndefined();
     expect(views.mount(n1, checkpointsPath, 40_000)).toBeUndefined();
-    expect(issue('/')).toBe('one');
+    expect(await issue('/')).toBe('one');
     expect(existsSync(allSharedDirectory(directory))).toBe(false);
   });
 
-  it('gets the new version when it boots again, and then gc removes the old one', () => {
+  it('gets the new version when it boots again, and then gc removes the old one', async () => {
     useVersion(directory, `test/${a}`);
-    issue(`/${images.current('test')}`);
+    await issue(`/${images.current('test')}`);
     useVersion(directory, `test/${b}`);
     useVersion(directory, `test/${c}`);
     expect(images.current('test')).toBe(`test/${c}`);
-    expect(issue(`/${images.current('test')}`)).toBe('three');
+    expect(await issue(`/${images.current('test')}`)).toBe('three');
     expect(collect()).toEqual([a]);
-    expect(issue('/')).toBe('three');
+    expect(await issue('/')).toBe('three');
     expect(readdirSync(join(directory, 'images/test')).sort()).toEqual([b, c, 'current', 'previous'].sort());
   });
 });

@@ -1,6 +1,7 @@
 // Private trees of a running farm: limits, wiping, trees that somebody removes, and missing images.
+
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -12,7 +13,10 @@ import { LiveFarm } from '../../../src/farm/published/live.ts';
 import { finishWiping, privateTree, privateTrees, wipePrivate } from '../../../src/farm/roots/private-directories.ts';
 import { NodeViews } from '../../../src/farm/roots/views.ts';
 import { formatMtree } from '../../../src/image/formats/mtree.ts';
+import { whenReady } from '../../../src/nfs/not-ready.ts';
 import type { Tree } from '../../../src/tree/tree.ts';
+import { nfsWorld } from '../../support/nfs-world.ts';
+import { Nfs3Client } from '../../support/nfs3-client.ts';
 import { isRoot } from '../../tree/disk/world.ts';
 
 const clock = { now: () => 1_800_000_000_000 };
@@ -70,8 +74,8 @@ function openFarm(directory = mkdtempSync(join(tmpdir(), 'farm-private-'))) {
     live.close();
     await views.close();
   });
-  const mounted = (path = '/'): Tree => {
-    const tree = views.mount(n1, path, 700)?.tree;
+  const mounted = async (path = '/'): Promise<Tree> => {
+    const tree = (await whenReady(() => views.mount(n1, path, 700)))?.tree;
     if (tree === undefined) throw new Error(`${path} was refused`);
     return tree;
   };
@@ -83,9 +87,9 @@ function names(tree: Tree): readonly string[] {
 }
 
 describe('a quota', () => {
-  it("is the node's own or its profile's, and another one in farm.yaml holds at once", () => {
+  it("is the node's own or its profile's, and another one in farm.yaml holds at once", async () => {
     const { directory, live, mounted } = openFarm();
-    const tree = mounted();
+    const tree = await mounted();
     expect(tree.space()).toMatchObject({ totalBytes: 8192, totalObjects: 50 });
     const file = tree.create(tree.root, 'f', { kind: 'file' }, {});
     expect(() => tree.write(file, 0, Buffer.alloc(9000))).toThrow(/8192 bytes/);
@@ -101,38 +105,87 @@ describe('a quota', () => {
 });
 
 describe('the reserve', () => {
-  it.skipIf(!isRoot)('is left free by shared paths too', () => {
+  it.skipIf(!isRoot)('is left free by shared paths too', async () => {
     const { directory, live, mounted } = openFarm();
     writeFileSync(join(directory, 'farm.yaml'), `${yaml('')}reserve: 1000t\n`);
     live.reload();
-    const tree = mounted(checkpointsPath);
+    const tree = await mounted(checkpointsPath);
     expect(tree.space().freeBytes).toBe(0);
     expect(() => tree.create(tree.root, 'f', { kind: 'file' }, {})).toThrow(/kept free/);
   });
 });
 
 describe('a file that was removed while a program had it open', () => {
-  it('is gone when the node has booted anew, and not before', () => {
+  it('is gone when the node has booted anew, and not before', async () => {
     const { mounted } = openFarm();
-    const tree = mounted('/test/000000000001');
+    const tree = await mounted('/test/000000000001');
     const open = '.nfs00000000800000010000002a';
     for (const name of [open, '.nfs', '.nfs00000000800000010000002a.txt']) tree.create(tree.root, name, { kind: 'file' }, {});
     tree.rename(tree.lookup(tree.root, 'etc'), 'hosts', tree.root, '.nfs00000000000000110000002b');
-    expect(names(mounted('/'))).toHaveLength(5);
-    expect(names(mounted('/test/000000000001'))).toEqual(['.nfs', '.nfs00000000800000010000002a.txt', 'etc']);
+    expect(names(await mounted('/'))).toHaveLength(5);
+    expect(names(await mounted('/test/000000000001'))).toEqual(['.nfs', '.nfs00000000800000010000002a.txt', 'etc']);
+  });
+});
+
+describe('a tree that is being opened', () => {
+  /** Returns a farm after a restart of its server, and a client that has the handle of its root from before. */
+  async function restarted() {
+    const first = openFarm();
+    const tree = await first.mounted();
+    tree.create(tree.root, 'f', { kind: 'file' }, {});
+    await first.views.close();
+    const farm = openFarm(first.directory);
+    const { exchangeAs, handles, faults } = nfsWorld(tree, farm.views);
+    return { ...farm, faults, client: new Nfs3Client(exchangeAs(n1)), root: handles.encode({ owner: 1, generation: tree.generation, object: tree.root }) };
+  }
+
+  it('lets its calls wait and then runs each once, while other calls are answered', async () => {
+    const { client, root, faults } = await restarted();
+    const calls = [client.getattr(root), client.mkdir(root, 'd'), client.rename(root, 'f', root, 'g'), client.mount('/')];
+    expect(await Promise.race([...calls, client.getattr(Buffer.alloc(4))])).toMatchObject({ status: 10_001 });
+    expect((await Promise.all(calls)).map(({ status }) => status)).toEqual([0, 0, 0, 0]);
+    expect(faults).toEqual([]);
+  });
+
+  it('gets the overlays that are published meanwhile', async () => {
+    const { client, root, directory, live } = await restarted();
+    const found = client.lookup(root, 'new');
+    mkdirSync(join(directory, 'overlays', 'root'), { recursive: true });
+    writeFileSync(join(directory, 'overlays', 'root', 'new'), 'new');
+    live.reload();
+    await found;
+    expect(await client.lookup(root, 'new')).toMatchObject({ status: 0 });
+  });
+
+  it('can be wiped meanwhile', async () => {
+    const { client, root, views, directory } = await restarted();
+    const [{ status }] = await Promise.all([client.getattr(root), views.wipe('n1')]);
+    expect([status, privateTrees(directory)]).toEqual([70, []]);
+  });
+
+  it('fails the waiting calls if its journal is damaged, and opens once that is mended', async () => {
+    const { client, root, directory, faults } = await restarted();
+    const journal = join(directory, 'state', 'private', 'n1', 'journal');
+    const whole = readFileSync(journal);
+    appendFileSync(journal, 'damaged\n');
+    expect(await Promise.all([client.getattr(root), client.mkdir(root, 'd')])).toMatchObject([{ status: 10_006 }, { status: 10_006 }]);
+    expect(faults[0]).toMatchObject({ code: 'journal.damaged' });
+    writeFileSync(journal, whole);
+    await new Promise(setImmediate);
+    expect(await client.lookup(root, 'f')).toMatchObject({ status: 0 });
   });
 });
 
 describe('wiping', () => {
   it('makes the handles of an open tree stale, and begins an empty tree of another generation', async () => {
     const { directory, views, mounted } = openFarm();
-    const before = mounted();
+    const before = await mounted();
     before.create(before.root, 'f', { kind: 'file' }, {});
     expect(privateTree(directory, 'n1').objects).toBe(1);
     await views.wipe('n1');
-    expect(views.view(1, before.generation, n1)).toBeUndefined();
+    expect(await whenReady(() => views.view(1, before.generation, n1))).toBeUndefined();
     expect(privateTrees(directory)).toEqual([]);
-    expect(names(mounted())).toEqual(['etc']);
+    expect(names(await mounted())).toEqual(['etc']);
   });
 
   it('works without a server, also for nodes that have left the farm, and is completed after a crash', async () => {
@@ -148,12 +201,12 @@ describe('wiping', () => {
 describe('a tree that somebody removes while the server runs', () => {
   it('is given up in memory as well, and logged', async () => {
     const { directory, views, mounted, until } = openFarm();
-    const before = mounted();
+    const before = await mounted();
     before.create(before.root, 'f', { kind: 'file' }, {});
     rmSync(join(directory, 'state', 'private', 'n1'), { recursive: true });
     expect(await until('private.removed')).toMatchObject({ node: 'n1' });
-    expect(views.view(1, before.generation, n1)).toBeUndefined();
-    const after = mounted();
+    expect(await whenReady(() => views.view(1, before.generation, n1))).toBeUndefined();
+    const after = await mounted();
     after.create(after.root, 'g', { kind: 'file' }, {});
     expect(names(after)).toEqual(['etc', 'g']);
   });
@@ -162,17 +215,17 @@ describe('a tree that somebody removes while the server runs', () => {
 describe('a missing version of an image', () => {
   it('is logged once with a remedy, and the files of the node are carried over to the current version', async () => {
     const first = openFarm();
-    const old = first.mounted();
+    const old = await first.mounted();
     old.create(old.root, 'f', { kind: 'file' }, {});
     await first.views.close();
     const { directory } = first;
     renameSync(join(directory, 'images', 'test', '000000000001'), join(directory, 'images', 'test', 'away'));
     const { views, events, mounted, live } = openFarmAgain(directory);
-    expect(views.view(1, old.generation, n1)).toBeUndefined();
-    expect(views.view(1, old.generation, n1)).toBeUndefined();
+    expect(await whenReady(() => views.view(1, old.generation, n1))).toBeUndefined();
+    expect(await whenReady(() => views.view(1, old.generation, n1))).toBeUndefined();
     const told = events.filter(({ event }) => event === 'private.version-gone');
     expect(told.map(({ fields }) => [fields?.['node'], fields?.['version']])).toEqual([['n1', 'test/000000000001']]);
-    expect(names(mounted())).toEqual(['etc', 'f']);
+    expect(names(await mounted())).toEqual(['etc', 'f']);
     live.close();
   });
 });

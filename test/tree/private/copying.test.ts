@@ -1,7 +1,9 @@
 // Large files of an image that nodes change: they are copied while the server goes on.
+
 import { readdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { atOnce } from '../../../src/base/steps.ts';
 import { statusNumbers as nfs } from '../../../src/nfs/status.ts';
 import type { Base } from '../../../src/tree/base.ts';
 import { type ImageEntry, imageBase } from '../../../src/tree/image-base.ts';
@@ -27,7 +29,7 @@ function imageWithLargeFile(): Base {
 
 async function world() {
   const directory = temporaryDirectory();
-  const store = PrivateStore.open(directory, imageWithLargeFile(), node);
+  const store = atOnce(PrivateStore.opening(directory, imageWithLargeFile(), node));
   const tree = new LayeredTree({ store, client: node, imageFiles: new OpenFiles(), clock: { now: () => 0 }, disk: testDisk() });
   const { client, root } = nfsWorld(tree);
   const { handle } = await client.lookup(root, 'disk');

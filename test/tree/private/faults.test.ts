@@ -1,9 +1,11 @@
 // Private trees on a disk that fails or loses its power: what a client was told is stored, is there.
 // FARM_FAULTS=1000 tries so many random courses of events instead of a few.
+
 import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { atOnce } from '../../../src/base/steps.ts';
 import type { Base } from '../../../src/tree/base.ts';
 import type { Nfs3Client } from '../../support/nfs3-client.ts';
 import { type Call, RecordedDisk } from '../../support/recorded-disk.ts';
@@ -130,7 +132,7 @@ async function world(top: string) {
   const { OpenFiles } = await import('../../../src/tree/open-files.ts');
   const { nfsWorld } = await import('../../support/nfs-world.ts');
   const open = (directory: string, base: Base) => {
-    const store = PrivateStore.open(directory, base, node);
+    const store = atOnce(PrivateStore.opening(directory, base, node));
     const tree = new LayeredTree({ store, client: node, imageFiles: new OpenFiles(), clock: { now: () => 0 }, disk: testDisk() });
     return { store, ...nfsWorld(tree) };
   };

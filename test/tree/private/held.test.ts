@@ -1,7 +1,9 @@
 // Private trees that a backup reads while the node writes: the copy has everything as it was at one moment.
+
 import { copyFileSync, cpSync, readdirSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { atOnce } from '../../../src/base/steps.ts';
 import { OpenFiles } from '../../../src/tree/open-files.ts';
 import { LayeredTree } from '../../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../../src/tree/private/private-store.ts';
@@ -12,7 +14,8 @@ import { client, temporaryDirectory, testDisk, testImage } from '../fixtures.ts'
 const image = testImage('test/000000000001', { 'etc/': '', 'etc/hosts': 'localhost' });
 
 function open(directory: string, isHeld = false) {
-  const store = PrivateStore.open(directory, image, client, undefined, isHeld);
+  const store = atOnce(PrivateStore.opening(directory, image, client));
+  if (isHeld) store.hold();
   const clock = { now: () => 1_800_000_000_000 };
   return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock, disk: testDisk(), quota: () => unlimited }) };
 }

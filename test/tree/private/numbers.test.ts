@@ -1,7 +1,9 @@
 // Private trees that have given all their numbers, and journals that are written anew while the tree goes on.
+
 import { appendFileSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { atOnce } from '../../../src/base/steps.ts';
 import { firstPrivateId, lastPrivateNumber } from '../../../src/tree/base.ts';
 import { OpenFiles } from '../../../src/tree/open-files.ts';
 import { LayeredTree } from '../../../src/tree/private/layered-tree.ts';
@@ -12,7 +14,7 @@ import { client, temporaryDirectory, testDisk, testImage } from '../fixtures.ts'
 const base = testImage('test/000000000001', { 'etc/': '', 'etc/hosts': 'localhost' });
 
 function open(directory: string, over = base) {
-  const store = PrivateStore.open(directory, over, client);
+  const store = atOnce(PrivateStore.opening(directory, over, client));
   return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => 0 }, disk: testDisk() }) };
 }
 

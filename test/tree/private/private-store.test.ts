@@ -1,8 +1,10 @@
 // Private trees: quotas, crashes, changed bases and full disks.
+
 import { appendFileSync, chownSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { Journal } from '../../../src/base/journal.ts';
+import { atOnce } from '../../../src/base/steps.ts';
 import type { Base } from '../../../src/tree/base.ts';
 import { graft, type OverlayFile } from '../../../src/tree/graft.ts';
 import { type ImageEntry, imageBase } from '../../../src/tree/image-base.ts';
@@ -24,7 +26,7 @@ interface Options {
 }
 
 function open(directory: string, base: Base, { quota = () => unlimited, disk = testDisk(), now = () => 1_800_000_000_000 }: Options = {}) {
-  const store = PrivateStore.open(directory, base, client);
+  const store = atOnce(PrivateStore.opening(directory, base, client));
   return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now }, disk, quota }) };
 }
 
@@ -154,21 +156,15 @@ describe('a tree of many files', () => {
     await after.store.close();
   });
 
-  it('records the written files in several entries when it is closed', async () => {
+  it('records written files by the thousand, and the rest when it is closed', async () => {
     const directory = temporaryDirectory();
     const { store, tree } = open(directory, base);
     for (let file = 0; file < 2500; file++) tree.create(tree.root, `f${file}`, { kind: 'file' }, {});
-    const before = lines(directory).length;
+    expect(readPrivate(directory).state.written.size).toBe(500);
     await store.close();
-    const added = lines(directory).slice(before);
-    expect(added.map((line) => JSON.parse(line).length)).toEqual([1000, 1000, 500]);
     expect(readPrivate(directory).state.written.size).toBe(0);
   });
 });
-
-function lines(directory: string): readonly string[] {
-  return readFileSync(join(directory, 'journal'), 'utf8').trimEnd().split('\n');
-}
 
 describe('a quota', () => {
   const base = testImage('test/000000000001', layout);
@@ -242,6 +238,27 @@ describe('another base', () => {
     expect(text(tree, at(tree, 'bin/dash'))).toBe('a shell');
   });
 
+  it('a written file stays if another base makes it one with a file that the node removed', () => {
+    const directory = temporaryDirectory();
+    const old = open(directory, testImage('test/000000000001', { ...layout, 'bin/dash': 'another' })).tree;
+    old.write(at(old, 'bin/sh'), 0, Buffer.from('A'));
+    old.remove(at(old, 'bin'), 'dash');
+    const { tree } = open(directory, testImage('test/000000000002', layout));
+    expect(text(tree, at(tree, 'bin/sh'))).toBe('A shell');
+  });
+
+  it.each([
+    ['lacks it', { 'etc/': '' }],
+    ['has a file in the place of its directory', { etc: 'a file' }],
+  ])('a written file stays at its path through two images, of which the first %s', async (_, without) => {
+    const directory = temporaryDirectory();
+    const old = open(directory, testImage('test/000000000001', layout)).tree;
+    old.write(at(old, 'etc/hosts'), 0, Buffer.from('L'));
+    await open(directory, testImage('test/000000000002', without)).store.catchUp();
+    const { tree } = open(directory, testImage('test/000000000003', { 'aaa/': '', 'etc/': '' }));
+    expect(text(tree, at(tree, 'etc/hosts'))).toBe('Localhost');
+  });
+
   it('another base does not bring back files of a directory that was removed and created again', () => {
     const directory = temporaryDirectory();
     const old = open(directory, testImage('test/000000000001', layout)).tree;
@@ -270,14 +287,14 @@ describe('another base', () => {
     tree.change(at(tree, 'etc/motd'), { mode: 0o600 });
     tree.create(at(tree, 'etc'), 'own', { kind: 'file' }, {});
     const before = tree.attributes(at(tree, 'etc'));
-    store.replaceBase(graft(image, [overlay('etc/motd', 'a longer text'), overlay('etc/more/x', 'x')]));
+    atOnce(store.replacingBase(graft(image, [overlay('etc/motd', 'a longer text'), overlay('etc/more/x', 'x')])));
     expect(text(tree, at(tree, 'etc/motd'))).toBe('a longer text');
     expect(tree.attributes(at(tree, 'etc/motd')).mode).toBe(0o600);
     const after = tree.attributes(at(tree, 'etc'));
     expect(after.ctime).not.toEqual(before.ctime);
     expect(after.mtime).not.toEqual(before.mtime);
     expect(after.links).toBe(before.links + 1);
-    store.replaceBase(image);
+    atOnce(store.replacingBase(image));
     expect(refusal(() => at(tree, 'etc/motd'))).toBe('NOENT');
     expect(tree.attributes(at(tree, 'etc/own')).kind).toBe('file');
   });
@@ -321,7 +338,7 @@ describe('without room for the journal', () => {
     const makeRoom = fillDisk();
     let { tree, store } = before;
     try {
-      if (base === published) store.replaceBase(base);
+      if (base === published) atOnce(store.replacingBase(base));
       else ({ tree, store } = open(directory, base));
       for (const each of [tree, open(directory, base).tree]) {
         expect([text(each, at(each, 'etc/hosts')), text(each, at(each, 'etc/motd'))]).toEqual(['Localhost', 'new']);
@@ -368,6 +385,17 @@ describe('a power cut', () => {
     expect(readdirSync(join(directory, 'content'))).toEqual([]);
   });
 
+  it('a file whose last bytes did not reach the disk has the size of those that did, whatever the journal says', async () => {
+    const [directory, base] = [temporaryDirectory(), testImage('test/000000000001', layout)];
+    const before = open(directory, base);
+    const file = before.tree.create(before.tree.root, 'f', { kind: 'file' }, {});
+    before.tree.write(file, 0, Buffer.alloc(9000, 'f'));
+    await before.store.close();
+    truncateSync(join(directory, 'content', readdirSync(join(directory, 'content'))[0] ?? ''), 3);
+    const { tree, store } = open(directory, base);
+    expect([tree.attributes(file).size, store.usage.bytes]).toEqual([3, 4096]);
+  });
+
   it('a power failure loses no data that COMMIT has confirmed', async () => {
     const [directory, base] = [temporaryDirectory(), testImage('test/000000000001', layout)];
     const before = open(directory, base);
@@ -376,6 +404,7 @@ describe('a power cut', () => {
     await before.store.close();
     const { tree } = open(directory, base);
     const content = join(directory, 'content', readdirSync(join(directory, 'content'))[0] ?? '');
+    expect(tree.attributes(file).size).toBe(1);
     rmSync(content);
     symlinkSync('/dev/null', content); // which cannot be synced: who asks for it is told
     await expect(tree.commit(file)).rejects.toMatchObject({ code: 'IO' });

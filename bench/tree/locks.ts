@@ -1,0 +1,31 @@
+// Takes and frees locks in the table of the lock service.
+import { ipv4 } from '../../src/base/addresses.ts';
+import { forEach, type Steps } from '../../src/base/steps.ts';
+import { defaultLockLimits, type LockRequest } from '../../src/nlm/lock.ts';
+import { LockTable } from '../../src/nlm/lock-table.ts';
+
+const clients = Array.from({ length: 9 }, (_, index) => ipv4(`10.11.0.${11 + index}`));
+const ownerHandle = Buffer.alloc(8);
+
+/** Yields requests of three kinds in turn: each in a file of its own, each of another owner in one file, and many of one owner in one file. */
+function* requests(count: number): Iterable<LockRequest> {
+  for (let number = 0; number < count; number++) {
+    const kind = number % 3;
+    const owner = { client: clients[number % clients.length] ?? ipv4('10.11.0.11'), via: '4 tcp', svid: kind === 1 ? number : 0 };
+    const start = BigInt(number);
+    yield { file: String(kind === 0 ? number : kind), owner, start, end: start, exclusive: true, ownerHandle, state: 1 };
+  }
+}
+
+/** Takes `count` locks, and frees them whenever the table is full. */
+export function* locking(count: number): Steps {
+  const table = new LockTable();
+  for (let left = count; left > 0; left -= defaultLockLimits.inAll) {
+    for (const call of ['lock', 'unlock'] as const) {
+      yield* forEach(requests(Math.min(left, defaultLockLimits.inAll)), (request) => {
+        const { outcome } = table[call](request);
+        if (outcome !== 'granted') throw new Error(`${call}: ${outcome}`);
+      });
+    }
+  }
+}

@@ -1,0 +1,79 @@
+// The objects of a private tree by their ids. The node's own files are rows of numbers, which the garbage collector need not look at.
+import { NumberMap } from '../large-maps.ts';
+import type { Kind, ObjectId } from '../tree.ts';
+import type { PrivateObject } from './changes.ts';
+import { contentColumn, fileColumns, isOwnFile, readRow, writeRow } from './rows.ts';
+
+/** Rows that are allocated at once: 30 KiB, which also the smallest tree takes. */
+const pageRows = 256;
+
+export class PrivateObjects {
+  /** All objects but the node's own files: directories, symlinks, devices, and changed objects of the base. */
+  readonly others = new NumberMap<PrivateObject>();
+  /** The number of each file's row. */
+  private readonly rows = new NumberMap<number>();
+  private readonly pages: Float64Array[] = [];
+  private readonly freeRows: number[] = [];
+
+  get size(): number {
+    return this.rows.size + this.others.size;
+  }
+
+  has(id: ObjectId): boolean {
+    return this.rows.has(id) || this.others.has(id);
+  }
+
+  get(id: ObjectId): PrivateObject | undefined {
+    const row = this.rows.get(id);
+    return row === undefined ? this.others.get(id) : readRow(this.pageOf(row), startOf(row));
+  }
+
+  kind(id: ObjectId): Kind | undefined {
+    return this.rows.has(id) ? 'file' : this.others.get(id)?.kind;
+  }
+
+  set(object: PrivateObject): void {
+    if (!isOwnFile(object)) {
+      this.deleteRow(object.id);
+      this.others.set(object.id, object);
+      return;
+    }
+    this.others.delete(object.id);
+    const row = this.rows.get(object.id) ?? this.freeRows.pop() ?? this.rows.size;
+    this.rows.set(object.id, row);
+    writeRow(this.pageOf(row), startOf(row), object);
+  }
+
+  delete(id: ObjectId): void {
+    this.others.delete(id);
+    this.deleteRow(id);
+  }
+
+  private deleteRow(id: ObjectId): void {
+    const row = this.rows.get(id);
+    if (row === undefined) return;
+    this.rows.delete(id);
+    this.freeRows.push(row);
+  }
+
+  private pageOf(row: number): Float64Array {
+    const number = Math.floor(row / pageRows);
+    this.pages[number] ??= new Float64Array(pageRows * fileColumns);
+    return this.pages[number];
+  }
+
+  *values(): Iterable<PrivateObject> {
+    yield* this.others.values();
+    for (const row of this.rows.values()) yield readRow(this.pageOf(row), startOf(row));
+  }
+
+  /** Yields the numbers of all private contents. */
+  *contents(): Iterable<number> {
+    for (const { content } of this.others.values()) if (typeof content === 'number') yield content;
+    for (const row of this.rows.values()) yield this.pageOf(row)[startOf(row) + contentColumn] ?? 0;
+  }
+}
+
+function startOf(row: number): number {
+  return (row % pageRows) * fileColumns;
+}
