@@ -35,16 +35,75 @@ const leastBytes = 1 << 16;
 /** Bytes of memory for each chain of the hash tables: about one record. */
 const bytesPerChain = 64;
 
+/** Bytes of older records that are moved for each byte that is stored, so that all have moved long before the new memory is full. */
+const movedPerByte = 8;
+
 export class ObjectTable {
-  /** The records, one after the other. Removed ones stay until there is no room left. */
-  private records = Buffer.alloc(leastBytes);
-  /** Hash tables: position of the first record of each chain; 0 for an empty chain. */
-  private byNumber = new Uint32Array(leastBytes / bytesPerChain);
-  private byIdentity = new Uint32Array(leastBytes / bytesPerChain);
-  private end = headerBytes;
-  private liveBytes = 0;
+  private current = new Records(leastBytes);
+  /** The memory that became full. Its records move a few at a time, because a million at once would keep all clients waiting. */
+  private older: Records | undefined;
+
   /** Number of objects. */
+  get count(): number {
+    return this.current.count + (this.older?.count ?? 0);
+  }
+
+  get(id: ObjectId): KnownObject | undefined {
+    return this.current.get(id) ?? this.older?.get(id);
+  }
+
+  find(identity: Identity): KnownObject | undefined {
+    return this.current.find(identity) ?? this.older?.find(identity);
+  }
+
+  /** Stores an object in the place of the one that had its number. */
+  put(object: KnownObject): void {
+    this.drop(object.id);
+    const record = encode(object);
+    this.older?.moveTo(this.current, movedPerByte * record.length);
+    if (this.older?.count === 0) this.older = undefined;
+    if (!this.current.hasRoom(record.length)) {
+      this.older = this.current;
+      this.current = new Records(Math.max(leastBytes, 2 * (this.older.liveBytes + record.length)));
+      this.older.successor = this.current;
+    }
+    this.current.append(record);
+  }
+
+  drop(id: ObjectId): void {
+    this.current.drop(id);
+    this.older?.drop(id);
+  }
+
+  /** Yields the numbers of all objects. If the table is changed meanwhile, a number can come again. */
+  *ids(): Iterable<ObjectId> {
+    for (let records: Records | undefined = this.older ?? this.current; records !== undefined; records = records.successor) yield* records.ids();
+  }
+}
+
+/** Records in memory of a fixed size, one after the other. Removed ones keep their room. */
+class Records {
+  /** The memory to which these records move. */
+  successor: Records | undefined;
+  private readonly records: Buffer;
+  /** Hash tables: position of the first record of each chain; 0 for an empty chain. */
+  private readonly byNumber: Uint32Array;
+  private readonly byIdentity: Uint32Array;
+  /** Position of the first record that has not moved. */
+  private start = headerBytes;
+  private end = headerBytes;
+  liveBytes = 0;
   count = 0;
+
+  constructor(size: number) {
+    this.records = Buffer.alloc(size);
+    this.byNumber = new Uint32Array(Math.ceil(size / bytesPerChain));
+    this.byIdentity = new Uint32Array(this.byNumber.length);
+  }
+
+  hasRoom(bytes: number): boolean {
+    return this.end + bytes <= this.records.length;
+  }
 
   get(id: ObjectId): KnownObject | undefined {
     const at = this.where(id);
@@ -67,14 +126,6 @@ export class ObjectTable {
     return undefined;
   }
 
-  /** Stores an object in the place of the one that had its number. */
-  put(object: KnownObject): void {
-    this.drop(object.id);
-    const record = encode(object);
-    if (this.end + record.length > this.records.length) this.renew(record.length);
-    this.append(record);
-  }
-
   drop(id: ObjectId): void {
     const at = this.where(id);
     if (at === 0) return;
@@ -83,18 +134,14 @@ export class ObjectTable {
     this.count -= 1;
   }
 
-  /** Returns the numbers of all objects. */
-  ids(): Uint32Array {
-    const ids = new Uint32Array(this.count);
-    let index = 0;
-    for (const record of live(this.records, this.end)) {
-      ids[index] = record.readUInt32BE(numberAt);
-      index += 1;
+  *ids(): Iterable<ObjectId> {
+    for (let at = this.start; at < this.end; at += this.records.readUInt32BE(at + lengthAt)) {
+      const id = this.records.readUInt32BE(at + numberAt);
+      if (id !== 0) yield id;
     }
-    return ids;
   }
 
-  private append(record: Buffer): void {
+  append(record: Buffer): void {
     const { records, end } = this;
     records.set(record, end);
     chain(this.byNumber, record.readUInt32BE(numberAt), records, end, nextByNumber);
@@ -104,26 +151,17 @@ export class ObjectTable {
     this.count += 1;
   }
 
-  /** Copies the remaining records to new memory, which has room for as much again and for `more` bytes. */
-  private renew(more: number): void {
-    const { records, end } = this;
-    const size = Math.max(leastBytes, 2 * (this.liveBytes + more));
-    this.records = Buffer.alloc(size);
-    this.byNumber = new Uint32Array(Math.ceil(size / bytesPerChain));
-    this.byIdentity = new Uint32Array(this.byNumber.length);
-    this.end = headerBytes;
-    this.liveBytes = 0;
-    this.count = 0;
-    for (const record of live(records, end)) this.append(record);
-  }
-}
-
-/** Yields the records that were not removed. */
-function* live(records: Buffer, end: number): Iterable<Buffer> {
-  for (let at = headerBytes; at < end; ) {
-    const record = records.subarray(at, at + records.readUInt32BE(at + lengthAt));
-    if (record.readUInt32BE(numberAt) !== 0) yield record;
-    at += record.length;
+  /** Moves the first records, until they make `bytes` or none is left. */
+  moveTo(target: Records, bytes: number): void {
+    const left = Math.max(0, this.liveBytes - bytes);
+    while (this.liveBytes > left) {
+      const at = this.start;
+      const id = this.records.readUInt32BE(at + numberAt);
+      this.start += this.records.readUInt32BE(at + lengthAt);
+      if (id === 0) continue;
+      target.append(this.records.subarray(at, this.start));
+      this.drop(id);
+    }
   }
 }
 

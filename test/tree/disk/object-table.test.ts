@@ -41,9 +41,23 @@ test('the table finds objects by number and by identity until they are replaced 
   );
 });
 
+const made = (id: number): KnownObject => ({ id, identity: `${id}.0`, kind: 'file', places: [{ parent: 1, name: `file-${id}` }], times: undefined });
+
+test('no object is missed by a search or a listing while the records move to larger memory', () => {
+  const records = new ObjectTable();
+  let count = 0;
+  while (count < 3000) records.put(made(++count));
+  const listed = new Set<number>();
+  for (const id of records.ids()) {
+    listed.add(id);
+    for (let more = 0; more < 5 && count < 10_000; more++) records.put(made(++count));
+    if (records.find(`${id}.0`)?.id !== id || records.get(count >> 1) === undefined) throw new Error(`${id} or ${count >> 1} is missing`);
+  }
+  expect([listed.size, records.count]).toEqual([10_000, 10_000]);
+});
+
 test('the table grows, and then drops removed objects', () => {
   const records = new ObjectTable();
-  const made = (id: number): KnownObject => ({ id, identity: `${id}.0`, kind: 'file', places: [{ parent: 1, name: `file-${id}` }], times: undefined });
   for (let id = 1; id <= 20_000; id += 1) {
     records.put(made(id));
     if (id % 3 !== 0) records.drop(id);
