@@ -70,6 +70,11 @@ export class Journal<Entry> {
     return statSync(this.path, { throwIfNoEntry: false })?.ino === fstatSync(this.fd).ino;
   }
 
+  /** True if a sync has failed. Nothing can be promised until the owner has replaced the file from its memory. */
+  get isLost(): boolean {
+    return this.lost;
+  }
+
   append(entry: Entry): void {
     this.appendAll([entry]);
   }

@@ -27,6 +27,7 @@ function readAddress(from: Fields, name: string): Ipv4 {
 /** The part of a journal (base/journal.ts) that is used here. */
 interface MonitoredStore {
   readonly size: number;
+  readonly isLost: boolean;
   append(entry: MonitoredEntry): void;
   stable(): Promise<void>;
   compact(entries: Iterable<MonitoredEntry>): void;
@@ -127,6 +128,6 @@ export class Monitored {
   private note(entry: MonitoredEntry): void {
     this.store.append(entry);
     this.record.replay(entry);
-    if (this.store.size > compactFrom + 4 * lineBytes * this.record.clients.size) this.store.compact(this.record.entries());
+    if (this.store.isLost || this.store.size > compactFrom + 4 * lineBytes * this.record.clients.size) this.store.compact(this.record.entries());
   }
 }

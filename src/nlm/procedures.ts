@@ -1,6 +1,8 @@
 // The Network Lock Manager as an RPC program: reads arguments, asks the lock service, writes results. C702 11 and 14.
+
 import type { Ipv4 } from '../base/addresses.ts';
-import type { ByteReader, ByteWriter } from '../base/bytes.ts';
+import { ByteReader, type ByteWriter } from '../base/bytes.ts';
+import { whenReady } from '../nfs/not-ready.ts';
 import type { Body } from '../rpc/message.ts';
 import { type Caller, nullProcedure, type Procedure, type Program, voidBody } from '../rpc/program.ts';
 import { readCancelArguments, readFreeArguments, readLockArguments, readShareArguments, readTestArguments, readUnlockArguments } from './arguments.ts';
@@ -36,7 +38,8 @@ function proceduresOf(
   const askerOf = (caller: Caller): Asker => ({ ...caller, server, version });
   const table: (Procedure | undefined)[] = [nullProcedure];
   const define = (name: keyof typeof nlmProcedures, once: boolean, run: Procedure['run']) => {
-    table[nlmProcedures[name]] = { name, once, run };
+    // A call that had to wait for its tree reads its arguments again.
+    table[nlmProcedures[name]] = { name, once, run: (caller, { bytes, offset }) => whenReady(() => run(caller, new ByteReader(bytes, offset))) };
   };
 
   /**

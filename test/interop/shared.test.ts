@@ -1,4 +1,5 @@
 // Shared paths of a farm as a user runs it: two nodes and a third of another profile, each libnfs in a network namespace, asking farm serve.
+
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -19,6 +20,7 @@ import { openFarmLocks } from '../../src/farm/roots/locks.ts';
 import { NodeViews } from '../../src/farm/roots/views.ts';
 import { formatMtree, type ManifestEntry } from '../../src/image/formats/mtree.ts';
 import { FileHandles } from '../../src/nfs/handles.ts';
+import { whenReady } from '../../src/nfs/not-ready.ts';
 import { makeSpaces, removeSpaces } from './namespaces.ts';
 
 const top = fileURLToPath(new URL('../..', import.meta.url));
@@ -218,7 +220,7 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     await once(server, 'exit');
     const live = new LiveFarm({ directory, builtinOverlay: join(top, 'templates', 'root'), programFiles: [], log: () => {} });
     const views = new NodeViews(live, new Images(directory, []), systemClock, () => {});
-    const { tree } = views.mount(ipv4(addresses.n1), '/opt', 700) ?? {};
+    const { tree } = (await whenReady(() => views.mount(ipv4(addresses.n1), '/opt', 700))) ?? {};
     const seenBy = (client: Client) => views.view(sharedOwner('/opt'), tree?.generation ?? 0, ipv4(addresses[client]))?.tree === tree;
     expect([tree !== undefined, ...clients.map(seenBy)]).toEqual([true, true, true, false]);
     expect(views.view(sharedOwner('/opt'), tree?.generation ?? 0, ipv4('10.11.0.99'))).toBeUndefined();
@@ -236,7 +238,7 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     const live = new LiveFarm({ directory, builtinOverlay: join(top, 'templates', 'root'), programFiles: [], log: () => {} });
     const views = new NodeViews(live, new Images(directory, []), systemClock, () => {});
     const locks = openFarmLocks(live, live.key, views, (_level, event, fields) => void events.push(`${event} ${fields?.['client']} ${fields?.['why']}`));
-    const { tree } = views.mount(ipv4(addresses.n1), '/home', 700) ?? {};
+    const { tree } = (await whenReady(() => views.mount(ipv4(addresses.n1), '/home', 700))) ?? {};
     if (tree === undefined) throw new Error('/home is not shared');
     const handle = new FileHandles(handleKey(live.key)).encode({
       owner: sharedOwner('/home'),

@@ -86,7 +86,7 @@ describe('what is on disk', () => {
 
 test('a client that cannot be recorded is dropped', async () => {
   const record = new MonitoredRecord();
-  const full = { size: 0, append: () => {}, stable: () => Promise.reject(new Error('full')), compact: () => {} };
+  const full = { size: 0, isLost: false, append: () => {}, stable: () => Promise.reject(new Error('full')), compact: () => {} };
   const monitored = new Monitored(record, full);
   await expect(monitored.hold(one, server)).rejects.toThrow('full');
   expect(monitored.holds(one)).toBe(false);

@@ -1,12 +1,14 @@
 // The lock manager and the status monitor on real sockets, in all versions.
+
 import { randomInt } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { silentLog } from '../../src/base/log.ts';
 import type { Service } from '../../src/base/service.ts';
+import { NotReady } from '../../src/nfs/not-ready.ts';
 import { writeFreeArguments, writeLockArguments, writeShareArguments, writeUnlockArguments } from '../../src/nlm/arguments.ts';
 import { nlmProcedures, nlmProgram, nlmVersions } from '../../src/nlm/nlm.ts';
 import { nsmProcedures, nsmProgram, readMonitorResult, writeMonitoring, writeStateChange } from '../../src/nlm/nsm.ts';
@@ -63,6 +65,14 @@ afterEach(async () => {
   await Promise.all(nodes.map((node) => node.close()));
   await stop();
   rmSync(folder, { recursive: true });
+});
+
+test('a lock waits for a tree that is being opened', async () => {
+  const identify = vi.spyOn(locks.dependencies.questions, 'identify').mockImplementationOnce(() => {
+    throw new NotReady(Promise.resolve());
+  });
+  expect(await nodes[0]?.lock(server, wide, 1)).toBe('GRANTED');
+  expect(identify).toHaveBeenCalledTimes(2);
 });
 
 const everyWay = nlmVersions.flatMap((version) => (['tcp', 'udp'] as const).map((transport) => [version, transport] as const));

@@ -31,6 +31,7 @@ export interface Told {
 export class Disk {
   private lines: MonitoredEntry[] = [];
   isFull = false;
+  readonly isLost = false;
 
   get size(): number {
     return this.lines.length * 60;

@@ -172,6 +172,7 @@ export class LeaseStore implements Leases {
       if (this.pending.length === 0) queueMicrotask(() => this.flush());
       for (const change of changes) this.pending.push(change);
     }
+    if (this.journal.isLost) this.isBehind = true;
     if (this.isBehind && now >= this.retryAt) void this.rewrite();
   }
 

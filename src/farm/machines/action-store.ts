@@ -105,7 +105,7 @@ export class BootActions {
   /** Takes a command, and waits until it is on disk. Ignores a command that was taken before. */
   async take(command: ActionCommand, now: number): Promise<void> {
     if (!this.state.taken.has(command.id)) this.record({ at: now, command });
-    await this.journal.stable();
+    await this.stable();
     if (this.journal.size > compactSize) this.compact();
   }
 
@@ -121,7 +121,7 @@ export class BootActions {
     const repeated = before.attempt !== undefined && after.attempt !== undefined && now - before.attempt.seen < seenInterval && after.once === before.once;
     try {
       if (!repeated) this.record({ at: now, node: machine, event: 'menu' });
-      await this.journal.stable();
+      await this.stable();
     } catch (error) {
       this.log('error', 'action.unkept', { node, error: sentence(error) });
       return after.standing;
@@ -147,6 +147,11 @@ export class BootActions {
   private record(entry: Entry): void {
     this.journal.append(entry);
     replay(this.state, entry);
+  }
+
+  private stable(): Promise<void> {
+    if (this.journal.isLost) this.compact();
+    return this.journal.stable();
   }
 
   private compact(): void {

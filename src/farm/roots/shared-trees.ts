@@ -1,18 +1,21 @@
 // Opens the trees of shared paths, `shared/<path>` in the farm directory, when a node first asks for them.
+
 import { existsSync, mkdirSync } from 'node:fs';
 import type { Ipv4 } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
 import { FarmError, sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import { inTurns } from '../../base/steps.ts';
 import type { TagClient } from '../../overlay/tags/tags.ts';
 import type { Base } from '../../tree/base.ts';
 import type { DiskTree } from '../../tree/disk/disk-tree.ts';
-import { openDiskTree } from '../../tree/disk/open-disk-tree.ts';
+import { openingDiskTree } from '../../tree/disk/open-disk-tree.ts';
 import { taggedDiskTree } from '../../tree/disk/tagged-disk-tree.ts';
 import { type Tree, TreeError } from '../../tree/tree.ts';
 import { allSharedDirectory, sharedDirectory, sharedStateDirectory } from '../config/directory.ts';
 import type { SharedPath } from '../config/shared.ts';
 import { makeFromImage } from './shared-origin.ts';
+import { TreeWork } from './tree-work.ts';
 
 export class SharedTrees {
   private readonly farm: string;
@@ -20,6 +23,7 @@ export class SharedTrees {
   private readonly log: Log;
   private readonly reserve: () => number;
   private readonly open = new Map<string, DiskTree>();
+  private readonly work = new TreeWork();
   /** Views of trees with tagged names, by client and path. */
   private readonly tagged = new Map<string, Tree>();
   /** Paths that could not be opened. The error was logged already. */
@@ -33,9 +37,13 @@ export class SharedTrees {
     this.reserve = reserve;
   }
 
-  /** Returns the tree of a shared path as `client` sees it. `image` is called only if the path has no directory yet. Throws `TreeError` IO if it cannot be opened. */
+  /**
+   * Returns the tree of a shared path as `client` sees it. `image` is called only if the path has no directory yet. Throws `NotReady` while the tree is being
+   * opened, and `TreeError` IO if that failed.
+   */
   view({ path, tags }: SharedPath, image: () => Base | undefined, client: () => TagClient, address: Ipv4): Tree {
-    const tree = this.tree(path, image);
+    this.work.check(path);
+    const tree = this.open.get(path) ?? this.work.open(path, () => this.openTree(path, image));
     if (!tags) return tree;
     const key = `${address} ${path}`;
     const view = this.tagged.get(key) ?? taggedDiskTree(tree, client());
@@ -43,15 +51,13 @@ export class SharedTrees {
     return view;
   }
 
-  /** Opens the tree of a path, or returns the open one. An error is logged once, until the tree can be opened. */
-  private tree(path: string, image: () => Base | undefined): DiskTree {
-    const known = this.open.get(path);
-    if (known !== undefined) return known;
+  /** Opens the tree of a path. An error is logged once, until the tree can be opened. */
+  private async openTree(path: string, image: () => Base | undefined): Promise<void> {
     try {
-      const tree = this.opened(path, image);
+      const tree = await this.opened(path, image);
       this.open.set(path, tree);
+      await tree.stable(); // a journal that still ends in order after a power failure would give the next numbers again
       this.failed.delete(path);
-      return tree;
     } catch (error) {
       if (!this.failed.has(path)) {
         const hint = error instanceof FarmError ? error.hint : 'nodes get errors for this path until it can be opened; each request tries again';
@@ -65,19 +71,25 @@ export class SharedTrees {
   /** Closes all trees but those of `paths`. Forgets the views, because clients may have other tags now. */
   keep(paths: ReadonlySet<string>): void {
     this.tagged.clear();
-    for (const [path, tree] of this.open) {
+    for (const path of new Set([...this.open.keys(), ...this.work.busy])) {
       if (paths.has(path)) continue;
-      this.open.delete(path);
-      tree.close().catch((error: unknown) => this.log('error', 'shared.close', { path, error: sentence(error) }));
+      this.work.run(path, () => this.closeTree(path)).catch((error: unknown) => this.log('error', 'shared.close', { path, error: sentence(error) }));
     }
   }
 
+  private async closeTree(path: string): Promise<void> {
+    const tree = this.open.get(path);
+    this.open.delete(path);
+    await tree?.close();
+  }
+
   async close(): Promise<void> {
+    await this.work.finished();
     await Promise.all([...this.open.values()].map((tree) => tree.close()));
     this.open.clear();
   }
 
-  private opened(path: string, image: () => Base | undefined): DiskTree {
+  private opened(path: string, image: () => Base | undefined): Promise<DiskTree> {
     const directory = sharedDirectory(this.farm, path);
     if (!existsSync(directory)) {
       // Only root may enter the directory: users of the server must not reach the set-uid programs that root of a node puts there.
@@ -87,6 +99,6 @@ export class SharedTrees {
       this.log('info', 'shared.made', { path, directory, image: base?.version, ...(leftOut.length > 0 && { leftOut }) });
     }
     const { clock, log, reserve } = this;
-    return openDiskTree({ directory, state: sharedStateDirectory(this.farm, path), clock, log, reserve });
+    return inTurns(openingDiskTree({ directory, state: sharedStateDirectory(this.farm, path), clock, log, reserve }));
   }
 }

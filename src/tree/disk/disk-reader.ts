@@ -5,14 +5,15 @@ import process from 'node:process';
 import type { Clock } from '../../base/clock.ts';
 import { run } from '../../base/processes.ts';
 import type { TagIndex } from '../../overlay/tags/tag-index.ts';
-import { readFully } from '../open-files.ts';
+import { ioError, readFully } from '../open-files.ts';
 import type { DiskSpace } from '../private/quota.ts';
 import { type Attributes, type DirectoryEntry, type Name, nameMax, type ObjectId, type Space, TreeError } from '../tree.ts';
 import { at, type Descriptors, holding, look, openLatest, pathOnly, reopen, stale } from './descriptors.ts';
 import { indexAfter, Listings } from './listing.ts';
 import { type LocatedObject, Locator } from './locator.ts';
+import { rootId } from './numbered-objects.ts';
 import { attributesFrom, checkName, diskError, type Identity, identityOf, kindOf, type Mounted, onDisk } from './object.ts';
-import { type ObjectNumbers, rootId } from './object-numbers.ts';
+import type { ObjectNumbers } from './object-numbers.ts';
 import type { KnownObject } from './object-table.ts';
 import { OpenDiskFiles } from './open-disk-files.ts';
 import { TagIndexes } from './tag-indexes.ts';
@@ -262,8 +263,7 @@ export class DiskReader {
   }
 
   async stable(): Promise<void> {
-    this.numbers.flush();
-    await Promise.all([this.unsynced.stable(), this.numbers.stable()]);
+    await Promise.all([this.unsynced.stable(), this.numbers.stable().catch((error: unknown) => Promise.reject(ioError(error)))]);
   }
 
   async close(): Promise<void> {

@@ -8,8 +8,8 @@ import { type AttributeChange, type Name, type NewObject, type ObjectId, type Tr
 import { at, holding, look, reopen, stale } from './descriptors.ts';
 import { DiskReader } from './disk-reader.ts';
 import { applyChange, make } from './make.ts';
+import { rootId } from './numbered-objects.ts';
 import { allocatedOf, checkName, diskError, identityOf } from './object.ts';
-import { rootId } from './object-numbers.ts';
 import type { KnownObject } from './object-table.ts';
 
 const toDisk = promisify(fsync);
@@ -87,9 +87,10 @@ export class DiskTree extends DiskReader implements Tree {
   /** Runs `act`, which changes names in a directory, and updates what is remembered of the directory. */
   private changeNames<Result>(id: ObjectId, fd: number, change: { readonly added?: Name; readonly removed?: Name }, act: () => Result): Result {
     const isCurrent = this.tagged.isCurrent(id, () => fstatSync(fd, { bigint: true }));
+    this.changed(this.numbers.get(id), fd); // first, because it needs a descriptor: without one, the change would never be synced
     const result = act();
     if (isCurrent) this.tagged.changed(id, fstatSync(fd, { bigint: true }), change);
-    this.changed(this.copiedUp(this.numbers.get(id), fd), fd);
+    this.copiedUp(this.numbers.get(id), fd);
     return result;
   }
 

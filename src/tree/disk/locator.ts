@@ -3,8 +3,9 @@ import { type BigIntStats, closeSync, constants, fstatSync, openSync, readlinkSy
 import { systemCode } from '../../base/errors.ts';
 import { type Name, type ObjectId, TreeError } from '../tree.ts';
 import { at, Descriptors, holdDirectory, look, pathOnly, stale } from './descriptors.ts';
+import { rootId } from './numbered-objects.ts';
 import { type Identity, identityOf, kindOf, type Mounted, onDisk } from './object.ts';
-import { type ObjectNumbers, rootId } from './object-numbers.ts';
+import type { ObjectNumbers } from './object-numbers.ts';
 import type { KnownObject, Place } from './object-table.ts';
 import { type Components, search } from './search.ts';
 

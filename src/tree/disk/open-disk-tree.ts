@@ -1,10 +1,12 @@
 // Opens a directory of the server as a tree, after checking that its file system and this process are fit for it.
 // docs/decisions/disk-tree.md
+
 import { closeSync, constants, fstatSync, openSync, readFileSync, statfsSync } from 'node:fs';
 import process from 'node:process';
 import type { Clock } from '../../base/clock.ts';
 import { FarmError, sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import { atOnce, type Steps } from '../../base/steps.ts';
 import { DiskSpace } from '../private/quota.ts';
 import { at } from './descriptors.ts';
 import { spaceOf } from './disk-reader.ts';
@@ -48,6 +50,11 @@ function mayGiveFiles(): boolean {
  * `tree.births` if the file system cannot tell a file from an earlier one with the same inode number, and `journal.damaged`.
  */
 export function openDiskTree(options: DiskTreeOptions): DiskTree {
+  return atOnce(openingDiskTree(options));
+}
+
+/** Does the work of `openDiskTree` in steps. */
+export function* openingDiskTree(options: DiskTreeOptions): Steps<DiskTree> {
   const { directory, log } = options;
   if (options.unprivileged !== true && process.geteuid?.() !== 0 && !mayGiveFiles()) {
     throw new FarmError(
@@ -73,7 +80,7 @@ export function openDiskTree(options: DiskTreeOptions): DiskTree {
         hint,
       );
     }
-    const numbers = ObjectNumbers.open(options.state, identityOf(stat), {
+    const numbers = yield* ObjectNumbers.opening(options.state, identityOf(stat), {
       replaced: () => log?.('warn', 'tree.replaced', { directory }),
       failed: (error) => log?.('error', 'tree.journal', { directory, error: sentence(error) }),
     });

@@ -1,6 +1,8 @@
 // Brings changes of a disk tree to disk by fsync(2) of the changed directories and objects.
+
 import { close, closeSync, fsync } from 'node:fs';
 import { promisify } from 'node:util';
+import { systemCode } from '../../base/errors.ts';
 import type { ObjectId } from '../tree.ts';
 import { diskError } from './object.ts';
 
@@ -63,13 +65,28 @@ export class Unsynced {
 
   private async run(): Promise<void> {
     const latest = this.others && !this.everything ? this.openLatest() : undefined;
-    const fds = [...this.waiting.values(), ...(latest === undefined ? [] : [latest])];
+    const { waiting } = this;
     const everything = this.everything || (this.others && latest === undefined);
     this.waiting = new Map();
     this.everything = false;
     this.others = false;
-    const results = await Promise.allSettled([...fds.map((fd) => toDisk(fd)), ...(everything ? [this.syncEverything()] : [])]);
-    await Promise.all(fds.map((fd) => closeLater(fd)));
+    const results = await Promise.allSettled([
+      ...[...waiting].map(([id, fd]) => this.sync(id, fd)),
+      ...(latest === undefined ? [] : [toDisk(latest).finally(() => closeLater(latest))]),
+      ...(everything ? [this.syncEverything()] : []),
+    ]);
     for (const result of results) if (result.status === 'rejected') throw diskError(result.reason);
+  }
+
+  /** Syncs an object. If that fails, it waits for the next sync: a client that repeats its CREATE finds the name, and changes nothing. */
+  private async sync(id: ObjectId, fd: number): Promise<void> {
+    try {
+      await toDisk(fd);
+    } catch (error) {
+      if (!this.waiting.has(id) && systemCode(error) !== 'EINVAL') this.waiting.set(id, fd); // EINVAL: this object can never be synced
+      throw error;
+    } finally {
+      if (this.waiting.get(id) !== fd) await closeLater(fd);
+    }
   }
 }

@@ -1,4 +1,5 @@
 // A disk tree while other programs change the same directory, and on a full disk.
+
 import { spawn } from 'node:child_process';
 import {
   chmodSync,
@@ -25,6 +26,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, test, vi } from 'vitest';
 import { Journal } from '../../../src/base/journal.ts';
+import { atOnce } from '../../../src/base/steps.ts';
 import { cookieOf, Listings, withCookies } from '../../../src/tree/disk/listing.ts';
 import { ObjectNumbers } from '../../../src/tree/disk/object-numbers.ts';
 import { openDiskTree } from '../../../src/tree/disk/open-disk-tree.ts';
@@ -556,7 +558,7 @@ describe('when the disk is full', () => {
   });
 
   it('on a full disk, no more new numbers are given than are skipped after a crash', async () => {
-    const open = () => ObjectNumbers.open(join(world.outside, 'state'), '1.1', { replaced: () => {}, failed: () => {} });
+    const open = () => atOnce(ObjectNumbers.opening(join(world.outside, 'state'), '1.1', { replaced: () => {}, failed: () => {} }));
     const place = { parent: 1, name: 'f' };
     const lost = open();
     const full = fill();

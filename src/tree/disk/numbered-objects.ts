@@ -1,0 +1,64 @@
+// The numbered objects of a disk tree in memory, as the entries of its journal describe them.
+import { type ObjectId, TreeError } from '../tree.ts';
+import { type Entry, timesFrom, timesTexts } from './journal-entry.ts';
+import { type KnownObject, ObjectTable } from './object-table.ts';
+
+export const rootId: ObjectId = 1;
+/** First number for objects other than the root. Those before are reserved: cookies begin at 3, and `noId` is in listings. */
+const firstId: ObjectId = 16;
+
+export class NumberedObjects {
+  /** Random number of this table of numbers. File handles that were made with another table are stale. */
+  generation = 0;
+  readonly objects = new ObjectTable();
+  next: ObjectId = firstId;
+
+  get(id: ObjectId): KnownObject {
+    const object = this.objects.get(id);
+    if (object === undefined) throw new TreeError('STALE', `object ${id} is gone`);
+    return object;
+  }
+
+  replay(entry: Entry): void {
+    if ('object' in entry) {
+      const [id, identity, kind, parent, name] = entry.object;
+      this.objects.put({ id, identity, kind, places: [{ parent, name }], times: undefined });
+      this.next = Math.max(this.next, id + 1);
+    } else if ('places' in entry) {
+      const [id, places] = entry.places;
+      this.update(id, { places: places.map(([parent, name]) => ({ parent, name })) });
+    } else if ('times' in entry) {
+      const [id, ...times] = entry.times;
+      this.update(id, { times: timesFrom(times) });
+    } else if ('gone' in entry) {
+      this.objects.drop(entry.gone);
+    } else if ('root' in entry) {
+      this.objects.put({ ...this.get(rootId), identity: entry.root });
+    } else if ('start' in entry) {
+      this.generation = entry.start.generation;
+      this.objects.put({ id: rootId, identity: entry.start.root, kind: 'directory', places: [], times: undefined });
+    } else {
+      this.next = Math.max(this.next, entry.next);
+    }
+  }
+
+  update(id: ObjectId, change: Partial<Pick<KnownObject, 'places' | 'times'>>): void {
+    const object = this.objects.get(id);
+    if (object !== undefined) this.objects.put({ ...object, ...change });
+  }
+
+  *snapshot(): Iterable<Entry> {
+    const root = this.get(rootId).identity;
+    yield { start: { generation: this.generation, root } };
+    for (const id of this.objects.ids()) {
+      const object = this.objects.get(id);
+      if (id === rootId || object === undefined) continue; // removed since the snapshot began; a later line of the journal says so
+      const { identity, kind, places, times } = object;
+      const [first, ...more] = places;
+      yield { object: [id, identity, kind, first?.parent ?? rootId, first?.name ?? ''] };
+      if (first === undefined || more.length > 0) yield { places: [id, places.map(({ parent, name }) => [parent, name])] };
+      if (times !== undefined) yield { times: [id, ...timesTexts(times)] };
+    }
+    yield { closed: false, next: this.next };
+  }
+}
