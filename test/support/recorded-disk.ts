@@ -1,19 +1,9 @@
 // Records what a program writes to files below a directory, so that the disk after a power failure at any moment can be made. Lets single calls fail.
+
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { dirname, join } from 'node:path';
-
-/** Number of a file, which has it also under another name; or the path of a directory, for its names. */
-type Thing = number | string;
-
-type Step =
-  | { readonly kind: 'write'; readonly of: number; readonly at: number; readonly bytes: Buffer }
-  | { readonly kind: 'resize'; readonly of: number; readonly size: number }
-  /** Gives a name to a file, or removes it. */
-  | { readonly kind: 'name'; readonly of: string; readonly name: string; readonly file: number | undefined }
-  | { readonly kind: 'rename'; readonly of: string; readonly name: string; readonly to: string }
-  /** All steps of a thing before `end` are on disk; or the kernel has dropped bytes of a file, and its next sync says nothing of them (fsync(2)). */
-  | { readonly kind: 'synced' | 'lost'; readonly of: Thing; readonly end: number };
+import { type Step, type Thing, writeAfterCut } from './power-cut.ts';
 
 export type Call = 'open' | 'write' | 'truncate' | 'sync' | 'rename' | 'close';
 
@@ -24,14 +14,15 @@ export interface Fault {
   readonly code: 'EIO' | 'ENOSPC' | 'EDQUOT' | 'EMFILE';
 }
 
-const { openSync, open, writeSync, ftruncateSync, fsyncSync, fsync, fdatasync, renameSync, rmSync, close, closeSync, fstatSync, mkdirSync, writeFileSync } = fs;
-const real = { openSync, open, writeSync, ftruncateSync, fsyncSync, fsync, fdatasync, renameSync, rmSync, close, closeSync };
+const { openSync, open, writeSync, ftruncateSync, fsyncSync, fsync, fdatasync, renameSync, rmSync, close, closeSync, fstatSync, unlinkSync, chmodSync } = fs;
+const real = { openSync, open, writeSync, ftruncateSync, fsyncSync, fsync, fdatasync, renameSync, rmSync, close, closeSync, unlinkSync, chmodSync };
+const noCalls: Record<Call, number> = { open: 0, write: 0, truncate: 0, sync: 0, rename: 0, close: 0 };
 type Done = (error: Error | null) => void;
 
 export class RecordedDisk {
   readonly steps: Step[] = [];
   /** Number of calls of each kind. */
-  readonly calls: Record<Call, number> = { open: 0, write: 0, truncate: 0, sync: 0, rename: 0, close: 0 };
+  calls = { ...noCalls };
   private fault: Fault | undefined;
   private readonly top: string;
   private readonly open = new Map<number, Thing>();
@@ -43,17 +34,31 @@ export class RecordedDisk {
   constructor(top: string) {
     this.top = top;
     Object.assign(fs, {
-      openSync: (path: string, flags: string | number, mode?: number) => this.opened(path, flags, () => real.openSync(path, flags, mode)),
+      openSync: (path: string, flags: string | number, mode?: number) => this.opened(resolved(path), flags, () => real.openSync(path, flags, mode)),
       open: (path: string, flags: string, done: (error: Error | null, fd?: number) => void) => {
         try {
-          const fd = this.opened(path, flags, () => real.openSync(path, flags));
+          const fd = this.opened(resolved(path), flags, () => real.openSync(path, flags));
           setImmediate(() => done(null, fd));
         } catch (error) {
           setImmediate(() => done(error instanceof Error ? error : new Error(String(error))));
         }
       },
-      writeSync: (fd: number, bytes: Buffer, from = 0, length = bytes.length - from, position: number | null = null) =>
-        this.written(fd, bytes, from, real.writeSync(this.mayFail('write', fd), bytes, from, length, position), position),
+      writeSync: (fd: number, bytes: Buffer, from = 0, length = bytes.length - from, position: number | null = null) => {
+        // A disk that fills up takes a part of the bytes, and the next call fails.
+        const isShort =
+          this.open.has(fd) && from === 0 && length > 1 && this.fault?.call === 'write' && this.fault.code !== 'EIO' && this.fault.after === this.calls.write;
+        if (!isShort) this.mayFail('write', fd);
+        return this.written(fd, bytes, from, real.writeSync(fd, bytes, from, isShort ? length >> 1 : length, position), position);
+      },
+      chmodSync: (path: string, mode: number) => {
+        real.chmodSync(path, mode);
+        const of = this.names.get(resolved(path));
+        if (of !== undefined) this.steps.push({ kind: 'mode', of, mode });
+      },
+      unlinkSync: (path: string) => {
+        real.unlinkSync(path);
+        this.unnamed(resolved(path));
+      },
       ftruncateSync: (fd: number, size: number) => {
         real.ftruncateSync(this.mayFail('truncate', fd), size);
         this.resized(fd, size);
@@ -61,7 +66,8 @@ export class RecordedDisk {
       fsyncSync: (fd: number) => this.synced(fd, () => real.fsyncSync(fd)),
       fsync: (fd: number, done: Done) => this.syncedLater(fd, real.fsync, done),
       fdatasync: (fd: number, done: Done) => this.syncedLater(fd, real.fdatasync, done),
-      renameSync: (from: string, to: string) => {
+      renameSync: (source: string, target: string) => {
+        const [from, to] = [resolved(source), resolved(target)];
         this.mayFail('rename', from);
         real.renameSync(from, to);
         if (!from.startsWith(this.top)) return;
@@ -71,11 +77,15 @@ export class RecordedDisk {
       },
       rmSync: (path: string, options: object) => {
         real.rmSync(path, options);
-        if (this.names.delete(path)) this.steps.push({ kind: 'name', of: dirname(path), name: path, file: undefined });
+        this.unnamed(path);
       },
       close: (fd: number, done: Done) => {
-        this.open.delete(fd);
-        real.close(fd, done);
+        try {
+          fs.closeSync(fd);
+          setImmediate(done, null);
+        } catch (error) {
+          setImmediate(done, error instanceof Error ? error : new Error(String(error)));
+        }
       },
       closeSync: (fd: number) => {
         const thing = this.open.get(fd);
@@ -87,9 +97,16 @@ export class RecordedDisk {
     syncBuiltinESMExports();
   }
 
-  /** Lets one call fail from now on. */
-  fail(fault: Fault): void {
-    this.fault = { ...fault, after: this.calls[fault.call] + fault.after };
+  /** Forgets all steps and calls, because the directory is empty again. Lets one call fail from now on. */
+  begin(fault: Fault | undefined): void {
+    this.steps.length = 0;
+    this.calls = { ...noCalls };
+    for (const known of [this.open, this.names, this.sizes]) known.clear();
+    this.fault = fault;
+  }
+
+  private unnamed(path: string): void {
+    if (this.names.delete(path)) this.steps.push({ kind: 'name', of: dirname(path), name: path, file: undefined });
   }
 
   /** True if a fault was ordered and has not come yet. */
@@ -116,7 +133,7 @@ export class RecordedDisk {
   }
 
   private opened(path: string, flags: string | number, act: () => number): number {
-    const isOurs = typeof path === 'string' && path.startsWith(this.top);
+    const isOurs = path.startsWith(this.top);
     if (isOurs) this.failNow('open');
     const fd = act();
     if (!isOurs) return fd;
@@ -128,7 +145,7 @@ export class RecordedDisk {
     if (file === undefined) {
       file = ++this.files;
       this.names.set(path, file);
-      this.steps.push({ kind: 'name', of: dirname(path), name: path, file });
+      this.steps.push({ kind: 'name', of: dirname(path), name: path, file, mode: fstatSync(fd).mode });
     }
     this.open.set(fd, file);
     if (typeof flags === 'string' && flags.startsWith('w')) this.resized(fd, 0);
@@ -188,57 +205,11 @@ export class RecordedDisk {
    * `random` returns a number from 0 to 1 and chooses how many.
    */
   cut(count: number, to: string, random: () => number): void {
-    const done = this.steps.slice(0, count);
-    const kept = new Set<Step>();
-    for (const of of new Set(done.map((step) => step.of))) for (const step of survivors(done, of, random)) kept.add(step);
-    const stored = done.filter((step) => kept.has(step));
-    const names = namesAfter(stored);
-    const contents = contentsAfter(stored);
-    for (const [path, file] of names) {
-      const place = join(to, path.slice(this.top.length));
-      mkdirSync(dirname(place), { recursive: true });
-      writeFileSync(place, contents.get(file) ?? '');
-    }
+    writeAfterCut(this.steps.slice(0, count), (path) => join(to, path.slice(this.top.length)), random);
   }
 }
 
-function namesAfter(steps: readonly Step[]): ReadonlyMap<string, number> {
-  const names = new Map<string, number>();
-  for (const step of steps) {
-    if (step.kind !== 'name' && step.kind !== 'rename') continue;
-    const file = step.kind === 'name' ? step.file : names.get(step.name);
-    names.delete(step.name);
-    if (file !== undefined) names.set(step.kind === 'name' ? step.name : step.to, file);
-  }
-  return names;
-}
-
-function contentsAfter(steps: readonly Step[]): ReadonlyMap<number, Buffer> {
-  const contents = new Map<number, Buffer>();
-  for (const step of steps) {
-    if (step.kind !== 'write' && step.kind !== 'resize') continue;
-    const before = contents.get(step.of) ?? Buffer.alloc(0);
-    const text = Buffer.alloc(step.kind === 'resize' ? step.size : Math.max(before.length, step.at + step.bytes.length));
-    before.copy(text);
-    if (step.kind === 'write') step.bytes.copy(text, step.at);
-    contents.set(step.of, text);
-  }
-  return contents;
-}
-
-function survivors(done: readonly Step[], of: Thing, random: () => number): readonly Step[] {
-  const kept: Step[] = [];
-  let waiting: (readonly [number, Step])[] = [];
-  for (const [index, step] of done.entries()) {
-    if (step.of !== of) continue;
-    if (step.kind !== 'synced' && step.kind !== 'lost') {
-      waiting.push([index, step]);
-      continue;
-    }
-    const asked = waiting.filter(([at]) => at < step.end).map(([, each]) => each);
-    waiting = waiting.filter(([at]) => at >= step.end);
-    kept.push(...(step.kind === 'synced' ? asked : asked.slice(0, Math.floor(random() * (asked.length + 1)))));
-  }
-  const rest = waiting.map(([, each]) => each);
-  return [...kept, ...rest.slice(0, Math.floor(random() * (rest.length + 1)))];
+/** Returns the true path for one below /proc/self/fd, by which shared trees reach their files. */
+function resolved(path: string | Buffer): string {
+  return String(path).replace(/^\/proc\/self\/fd\/\d+/, (link) => fs.readlinkSync(link));
 }

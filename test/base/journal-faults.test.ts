@@ -1,0 +1,116 @@
+// The journals of a farm on a disk that fails or loses its power. Those of private trees are in tree/faults.test.ts.
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { ipv4, mac } from '../../src/base/addresses.ts';
+import { silentLog } from '../../src/base/log.ts';
+import { atOnce } from '../../src/base/steps.ts';
+import type { FollowedFarm } from '../../src/farm/published/live.ts';
+import { describeFaults, repeated } from '../support/disk-faults.ts';
+import { claimOf, testPool } from '../support/leases.ts';
+
+/** An open store of numbered things. */
+interface Store {
+  /** Settles when the store has promised to keep the thing. */
+  readonly add: (number: number) => Promise<unknown> | undefined;
+  readonly has: (number: number) => boolean;
+  readonly close: () => Promise<void>;
+}
+
+const numbers = [1, 2, 3, 4, 5, 6, 7, 8];
+
+function describeStore(name: string, open: (directory: string) => Promise<Store>): void {
+  describeFaults(name, () => ({
+    run: async (directory, acknowledge) => {
+      const store = await repeated(() => open(directory));
+      for (const number of numbers) {
+        await repeated(() => store.add(number));
+        acknowledge();
+      }
+      return store.close;
+    },
+    check: async (directory, acknowledged) => {
+      const store = await open(directory);
+      expect(numbers.slice(0, acknowledged).filter((number) => !store.has(number))).toEqual([]);
+      await store.close();
+    },
+  }));
+}
+
+describeStore('a journal that is rewritten while it goes on', async (directory) => {
+  const { Journal } = await import('../../src/base/journal.ts');
+  const kept = new Set<number>();
+  const journal = Journal.open<number>(join(directory, 'journal'), (number) => kept.add(number));
+  const add = async (number: number) => {
+    if (journal.isLost || number % 4 === 0) journal.compact(kept);
+    const rewriting = Promise.allSettled([journal.compactInTurns([...kept])]); // its failure must cost nothing
+    try {
+      journal.append(number);
+      kept.add(number);
+    } finally {
+      await rewriting;
+    }
+    await journal.stable();
+  };
+  return { add, has: (number) => kept.has(number), close: () => journal.close() };
+});
+
+describeStore('the leases', async (directory) => {
+  const { openLeases } = await import('../../src/dhcp/leases/lease-store.ts');
+  const pool = testPool('10.11.0.10-10.11.0.99');
+  let now = 0;
+  const store = openLeases({ path: join(directory, 'leases'), log: silentLog, clock: { now: () => now }, elapsed: () => now });
+  const add = (number: number) => {
+    now += 10_000;
+    expect(store.offer(claimOf(number, pool, { rapid: true })).kind).toBe('address');
+    return store.stable();
+  };
+  return { add, has: (number) => store.list().some((lease) => lease.mac === claimOf(number, pool).mac), close: () => store.close() };
+});
+
+describeStore('the boot actions', async (directory) => {
+  const { BootActions, readActions } = await import('../../src/farm/machines/action-store.ts');
+  const stored = readActions(directory);
+  const live = { directory, published: { farm: { nodes: [] } }, onPublish: () => {} } as unknown as FollowedFarm;
+  const actions = new BootActions(live, silentLog);
+  return {
+    add: (number) => actions.take({ id: String(number), nodes: [String(number)], action: 'shell', once: true }, 0),
+    has: (number) => stored.has(String(number)),
+    close: () => actions.close(),
+  };
+});
+
+describeStore('the holders of locks', async (directory) => {
+  const { Monitored, MonitoredRecord, readMonitoredEntry } = await import('../../src/nlm/monitored.ts');
+  const { openCheckedJournal } = await import('../../src/tree/checked-journal.ts');
+  const record = new MonitoredRecord();
+  const journal = openCheckedJournal(join(directory, 'locks-monitored'), readMonitoredEntry, (entry) => record.replay(entry));
+  const monitored = new Monitored(record, journal);
+  const client = (number: number) => ipv4(`10.11.1.${number}`);
+  return { add: (number) => monitored.hold(client(number), ipv4('10.11.0.1')), has: (number) => monitored.holds(client(number)), close: () => journal.close() };
+});
+
+describeStore('the numbers of shared files', async (directory) => {
+  const { ObjectNumbers } = await import('../../src/tree/disk/object-numbers.ts');
+  const objects = atOnce(ObjectNumbers.opening(directory, '1.1', { replaced: () => {}, failed: () => {} }));
+  const has = (number: number) => objects.find(`2.${number}`) !== undefined;
+  const add = async (number: number) => {
+    if (!has(number)) objects.add(`2.${number}`, 'file', { parent: 1, name: `f${number}` });
+    objects.flush();
+    await objects.stable();
+  };
+  return { add, has, close: () => objects.close() };
+});
+
+// An observation is promised only when the server has ended in order.
+describeStore('the observed machines', async (directory) => {
+  const { Observatory, readObserved } = await import('../../src/farm/machines/observatory.ts');
+  mkdirSync(join(directory, 'state'), { recursive: true });
+  const macOf = (number: number) => mac(`52:54:00:00:00:0${number}`);
+  const add = (number: number) => {
+    const observatory = new Observatory(directory, silentLog);
+    observatory.note({ mac: macOf(number), stage: 'seen', at: 0 });
+    return observatory.close();
+  };
+  return { add, has: (number) => readObserved(directory).machines.some((machine) => machine.mac === macOf(number)), close: async () => {} };
+});
