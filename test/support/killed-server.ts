@@ -1,0 +1,38 @@
+// Runs witness.ts on a new farm, in a network namespace whose loopback has the addresses of server and nodes. Needs root.
+import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { bundle, ip, makeSpaces, removeSpaces } from '../interop/namespaces.ts';
+import { makeSmallFarm, makeSmallImage } from './small-farm.ts';
+
+const command = fileURLToPath(new URL('../../bin/farm', import.meta.url));
+const version = '0123456789ab';
+
+/** Time for one start of the server with its load, in milliseconds. */
+export const killPatience = 20_000;
+
+/** Returns the counts of the witness. Throws if it misses anything; the farm and its logs stay then. */
+export async function killUnderLoad(kills: number, seed: number): Promise<Readonly<Record<'kills' | 'found', number>>> {
+  const top = mkdtempSync(join(tmpdir(), 'farm-killed-'));
+  const [farm, witness, space] = [join(top, 'farm'), join(top, 'witness.mjs'), `fk${process.pid}`];
+  makeSmallImage(farm, version, ['home']);
+  makeSmallFarm(farm, [
+    ...['name: lab', 'nfs: { processes: 2 }', 'networks: { main: { interface: lo, address: 10.11.0.1/24 } }'],
+    'profiles: { default: { root_access: { privileged: false }, shared: [{ path: /home, squash: none, privileged: false }] } }',
+    ...['nodes:', ...[1, 2].map((id) => `  n${id}: { id: ${id}, mac: "52:54:00:00:01:0${id}", ip: 10.11.0.1${id} }`)],
+  ]);
+  await bundle(new URL('witness.ts', import.meta.url), witness);
+  makeSpaces([space]);
+  try {
+    ip('-n', space, 'address', 'add', '10.11.0.1/24', 'dev', 'lo');
+    const args = ['netns', 'exec', space, process.execPath, witness, command, farm, `/debian-13/${version}`, String(kills), String(seed)];
+    const { stdout } = await promisify(execFile)('ip', args, { timeout: (kills + 2) * killPatience });
+    rmSync(top, { recursive: true });
+    return JSON.parse(stdout);
+  } finally {
+    removeSpaces([space]);
+  }
+}
