@@ -2,13 +2,12 @@
 
 import { close, closeSync, fdatasync, fstatSync, fsync, fsyncSync, ftruncateSync, open, openSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { FarmError, sentence } from './errors.ts';
 import { type Damaged, lineOf, linesOf, parse, replayAll, type Successor, slices, write, writeAll, writeLater } from './journal-lines.ts';
 import { readPieces } from './journal-pieces.ts';
 import { giveToOwner } from './owner.ts';
-import { atOnce, type Steps } from './steps.ts';
+import { atOnce, inTurns, type Steps } from './steps.ts';
 
 const dataToDisk = promisify(fdatasync);
 const toDisk = promisify(fsync);
@@ -203,15 +202,11 @@ export class Journal<Entry> {
       await wait;
       if (this.successor !== successor) throw new Error(`${beside} is not needed any more`);
     };
-    const writeInTurns = async (lines: Iterable<string>) => {
-      for (const slice of slices(lines)) {
-        write(successor, slice);
-        await turn(nextTurn());
-      }
-    };
+    const writeInTurns = (lines: Iterable<string>) => turn(inTurns(this.writing(successor, lines)));
     try {
       await writeInTurns(linesOf(entries));
       await writeInTurns(successor.later.splice(0));
+      await writeInTurns(successor.later.splice(0)); // each round leaves fewer lines for the last one, which has to be one turn
       await turn(toDisk(successor.fd)); // most of the bytes, while nobody waits yet
       this.takeover = new Promise((resolve) => {
         begin = resolve;
@@ -233,6 +228,14 @@ export class Journal<Entry> {
       this.successor = undefined;
       this.takeover = undefined;
       begin();
+    }
+  }
+
+  private *writing(successor: Successor, lines: Iterable<string>): Steps {
+    for (const slice of slices(lines)) {
+      if (this.successor !== successor) return;
+      write(successor, slice);
+      yield;
     }
   }
 
