@@ -3,6 +3,7 @@ import { FarmError, sentence } from '../base/errors.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { compileStrictly, Omitted, type Template } from './strict-handlebars.ts';
 import { pathFault } from './tags/overlay-path.ts';
+import { parseTaggedName } from './tags/tags.ts';
 import { readTemplateFile, type TemplateFile } from './template-file.ts';
 import { TooLarge } from './work-limits.ts';
 
@@ -89,13 +90,14 @@ export function sortedFiles(files: ReadonlyMap<string, OverlayFile>): readonly O
 interface Scope {
   readonly values: object;
   readonly who: string;
+  readonly node?: string;
 }
 
 function scopesOf({ farm, vars = {}, nodes, users = [], groups = [], memberships = [] }: RenderContext): Readonly<Record<Loop | 'all', readonly Scope[]>> {
   const common = { farm, vars, nodes, users, groups, memberships };
   return {
     all: [{ values: common, who: 'for all nodes' }],
-    node: nodes.map((node) => ({ values: { ...common, vars: node.vars ?? vars, node }, who: `for node ${node.name}` })),
+    node: nodes.map((node) => ({ values: { ...common, vars: node.vars ?? vars, node }, who: `for node ${node.name}`, node: node.name })),
     user: users.map((user) => ({ values: { ...common, user }, who: `for user ${user.name}` })),
     group: groups.map((group) => ({ values: { ...common, group }, who: `for group ${group.name}` })),
     membership: memberships.map((membership) => ({ values: { ...common, membership }, who: `for ${membership.user} in group ${membership.group}` })),
@@ -116,7 +118,7 @@ function renderSource(source: OverlaySource, scopes: ReturnType<typeof scopesOf>
   const name = compile(nameText, origin);
   const files: OverlayFile[] = [];
   let fault: RenderedSource['fault'];
-  for (const { values, who } of scopes[loop ?? 'all']) {
+  for (const { values, who } of loop === undefined ? onlyScope(nameText, scopes) : scopes[loop]) {
     try {
       const { body: rendered, size: bytes } = apply(content, values, origin, who) ?? {};
       const path = rendered === undefined ? undefined : apply(name, values, origin, who);
@@ -128,6 +130,13 @@ function renderSource(source: OverlaySource, scopes: ReturnType<typeof scopesOf>
     }
   }
   return { files, fault };
+}
+
+/** Returns the scope of a template that is rendered once: that of a node if the tag of its name has that node's name, else the common one. */
+function onlyScope(name: string, scopes: ReturnType<typeof scopesOf>): readonly Scope[] {
+  const tag = parseTaggedName(name.slice(name.lastIndexOf('/') + 1))?.tag;
+  const own = tag?.kind === 'host' ? scopes.node.find(({ node }) => node?.toLowerCase() === tag.name) : undefined;
+  return own === undefined ? scopes.all : [own];
 }
 
 /** Returns the function that makes the content for the values of a node, a user or all nodes. */

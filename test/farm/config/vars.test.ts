@@ -55,6 +55,10 @@ it('a template for a node has the values of that node, and others have those of 
   expect(rendered(layered, 'etc/b.hbs', '{{vars.site}}:{{#each nodes}} {{vars.site}}{{/each}}')).toEqual({ 'etc/b': 'north: default tag tag' });
 });
 
+it('a template that is tagged with the name of one node has the values of that node', () => {
+  expect(rendered(layered, 'etc/a$$HOST=n2$$.hbs', '{{node.name}} {{vars.site}}')).toEqual({ 'etc/a$$HOST=n2$$': 'n2 tag' });
+});
+
 it('a template sees all cards of a machine', () => {
   const farmYaml = farmText('', '  n2: { id: 2, mac: ["52:54:00:12:34:57", "52:54:00:12:34:58"], ip: 10.11.0.11 }');
   expect(rendered(farmYaml, 'etc/cards.hbs', '{{#each nodes}}{{name}}:{{#each otherMacs}} {{this}}{{/each}}\n{{/each}}')).toEqual({
