@@ -39,7 +39,7 @@ import { answerServer } from './server-questions.ts';
 import type { AgentState } from './settings/kept-state.ts';
 
 /** Time limit for a run of criu, in milliseconds: on a busy old machine, which reads the program over the network. */
-const criuPatience = 30_000;
+const criuPatience = 300_000;
 
 /** Directory of programs and libraries. It is the same on all nodes of one image, so a job reads it from the node where it runs, not over the network from its home. */
 const programs = '/usr';

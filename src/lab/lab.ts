@@ -20,12 +20,18 @@ import { networkCommands } from './network.ts';
 import { ovmfVariables } from './qemu.ts';
 import { controlSocket, machineSockets, makeSocketDirectory, removeSocketDirectory } from './socket-paths.ts';
 
-/**
- * Kernel arguments for the machines of a lab: where their console is, and not to test whether the timer ticks. On a busy host an emulated machine misses
- * ticks, and Linux panics because it takes the board for broken (kernel-parameters, no_timer_check); under KVM, Linux does not test. An emulated processor
- * is slow at the tests of the kernel's ciphers, and has none of the faults against which `mitigations` guard. What an image starts later is for real hardware, and would take ten seconds of each machine's processor.
- */
-export const labKernelArgs = 'console=ttyS0,115200 no_timer_check cryptomgr.notests mitigations=off systemd.mask=farm-later.timer';
+/** Kernel arguments for the machines of a lab (kernel-parameters). */
+export const labKernelArgs: string = [
+  'console=ttyS0,115200',
+  // On a busy host an emulated machine misses ticks of the timer, and Linux would take the board for broken.
+  'no_timer_check',
+  // Self-tests and hardening cost an emulated processor seconds of each boot, and so does systemd's program for the security module bpf.
+  'cryptomgr.notests mitigations=off init_on_alloc=0 rodata=off lsm=landlock,lockdown,yama,apparmor',
+  // Programs start a quarter faster in QEMU if their libraries have the same addresses each time.
+  'norandmaps',
+  // The units that an image starts later are for real hardware, and would take ten seconds of each machine's processor.
+  'systemd.mask=farm-later.timer systemd.show_status=error',
+].join(' ');
 
 export interface LabOptions {
   /** Directory for the lab's logs and sockets; made if it is missing. */

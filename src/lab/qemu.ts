@@ -16,6 +16,12 @@ export interface QemuPaths {
   readonly variables: string;
 }
 
+/**
+ * The emulated processor. Distributions that want x86-64-v2 (RHEL 9 and its kin) do not start on the default qemu64. Features that are slow in emulation are
+ * off: copying memory byte by byte (erms, fsrm), a fifth level of page tables, and checks at accesses to memory.
+ */
+export const labProcessor = 'max,erms=off,fsrm=off,la57=off,mpx=off,smap=off,smep=off,pku=off';
+
 /** Time that a PC waits after it found nothing to boot, in milliseconds: long enough to read why. */
 const retryDelay = 5000;
 
@@ -34,10 +40,8 @@ export function qemuArguments(machine: MachinePlan, tap: string, paths: QemuPath
     ['-uuid', `00000000-0000-4000-8000-${machine.mac.replaceAll(':', '')}`], // DHCP option 97 tells the server this UUID, which has to differ from machine to machine, as a real PC's does
     ...firmware(machine, paths),
     // 256 MiB hold the translated code of a whole boot; by default QEMU would take a gigabyte for each machine.
-    ['-accel', 'tcg,thread=multi,tb-size=256'], // KVM inside a virtual machine often breaks, and a lab must boot the same everywhere
-    // Distributions that want x86-64-v2 (RHEL 9 and its kin) do not start on the default qemu64. Without erms and fsrm Linux clears and copies memory by words;
-    // QEMU emulates the instructions for bytes, which a PC does faster, byte by byte.
-    ['-cpu', 'max,erms=off,fsrm=off'],
+    ['-accel', `tcg,thread=${machine.cpus === 1 ? 'single' : 'multi'},tb-size=256`], // KVM inside a virtual machine often breaks, and a lab must boot the same everywhere
+    ['-cpu', labProcessor],
     ['-smp', String(machine.cpus)],
     ['-m', String(machine.memoryMiB)],
     ['-nodefaults', '-no-user-config'],

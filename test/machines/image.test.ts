@@ -1,4 +1,5 @@
 // Looks into the default image as `farm image build` has made it, and boots its kernel and initramfs in QEMU.
+import { labProcessor } from '../../src/lab/qemu.ts';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
@@ -77,7 +78,7 @@ class Machine {
   private readonly waiting = new Set<() => void>();
 
   constructor(append: string, cards: readonly string[]) {
-    const args = ['-accel', 'tcg', '-cpu', 'max,erms=off,fsrm=off', '-m', '512', '-nographic', '-no-reboot', '-nodefaults', '-serial', 'stdio'];
+    const args = ['-accel', 'tcg', '-cpu', labProcessor, '-m', '512', '-nographic', '-no-reboot', '-nodefaults', '-serial', 'stdio'];
     const kernel = [
       '-kernel',
       join(image.directory, 'kernel'),

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { mac } from '../../src/base/addresses.ts';
 import { fetchStatus } from '../../src/cli/farm-status.ts';
 import type { Lab } from '../../src/lab/lab.ts';
@@ -18,15 +18,15 @@ let lab: Lab;
 beforeAll(async () => {
   directory = makeFarm('whole-medium-test');
   const config = join(directory, 'farm.yaml');
-  const emulated = '    kernel_args: [no_timer_check, cryptomgr.notests, mitigations=off, quiet]\n';
+  const emulated = '    kernel_args: [no_timer_check, cryptomgr.notests, mitigations=off, norandmaps, quiet]\n';
   writeFileSync(config, readFileSync(config, 'utf8').replace('    console_login:', `${emulated}    console_login:`));
   medium = farm(directory, 'media', 'iso', '--all', join(directory, 'all.iso')).trim();
   lab = await labOf(directory, { machines: Object.entries(cards).map(([name, card]) => ({ name, mac: card, firmware: 'bios' })), powerOn: false });
 });
 afterAll(() => lab?.down());
 
-const asksAsStranger = (card: string) =>
-  expect.poll(async () => (await fetchStatus(directory)).unknown.find((each) => each.mac === card)?.detail, patience).toBe('boot medium');
+const eventually = (ask: () => Promise<unknown>, wanted: string) => vi.waitFor(async () => expect(await ask()).toBe(wanted), patience);
+const asksAsStranger = (card: string) => eventually(async () => (await fetchStatus(directory)).unknown.find((each) => each.mac === card)?.detail, 'boot medium');
 
 it('the medium has loaders and the image, and nothing of a node', () => {
   const files = execFileSync('xorriso', ['-indev', medium, '-find', '/', '-type', 'f'], { encoding: 'utf8', stdio: 'pipe' });
@@ -40,9 +40,9 @@ it.concurrent('a BIOS starts from the CD; the PC waits until it is let in, joins
     farm(directory, 'add-node', cards.cd, '--name', 'cd');
     await until(directory, ['cd'], ({ stage, agent }) => stage === 'up' && agent?.hostname === 'cd', 400);
     expect(readFileSync(lab.serveLog, 'utf8')).not.toMatch(/tftp\.|\/images\//);
-    await expect.poll(() => onConsole(lab, 'cd', 'ls /run/systemd/timesync 2>&1; true'), patience).toBe('synchronized');
+    await eventually(() => onConsole(lab, 'cd', 'ls /run/systemd/timesync 2>&1; true'), 'synchronized');
     expect(Math.abs(Number(await onConsole(lab, 'cd', 'date +%s')) - Date.now() / 1000)).toBeLessThan(60);
-    await expect.poll(() => onConsole(lab, 'cd', 'systemctl is-active systemd-udevd systemd-logind; true'), patience).toBe('active\nactive');
+    await eventually(() => onConsole(lab, 'cd', 'systemctl is-active systemd-udevd systemd-logind; true'), 'active\nactive');
     expect(await onConsole(lab, 'cd', 'systemctl --failed --no-legend --plain')).toBe('');
   }));
 

@@ -1,6 +1,7 @@
 // Starts a Debian machine in QEMU, with a shell on its serial line, to test servers with the kernel's clients.
 // The machine does not boot from the network, so that any server may be tested, and may be away.
 
+import { labProcessor } from '../../src/lab/qemu.ts';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
@@ -75,9 +76,9 @@ export class Guest {
           space,
           'qemu-system-x86_64',
           '-accel',
-          'tcg,thread=multi,tb-size=256',
+          'tcg,thread=single,tb-size=256',
           '-cpu',
-          'max,erms=off,fsrm=off',
+          labProcessor,
           '-m',
           String(options.memoryMiB ?? 512),
         ],

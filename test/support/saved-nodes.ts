@@ -60,7 +60,10 @@ async function boot(directory: string, { memoryMiB, profile }: NodesOptions): Pr
   const lab = await labOf(directory, { memoryMiB });
   try {
     await until(directory, names, ({ stage, agent }) => stage === 'up' && agent?.counts.alive === names.length - 1, bootSeconds);
-    await Promise.all(names.map((name) => onConsole(lab, name, 'until journalctl -u farm-agent | grep -q migration.started; do sleep 1; done', 240)));
+    await until(directory, names, ({ agent }) => agent?.takesJobs === true, bootSeconds);
+    await Promise.all(names.map((name) => onConsole(lab, name, 'true', 240)));
+    // A lab has no random addresses. One node gets them back, so that jobs move between different layouts as they do between PCs.
+    await onConsole(lab, 'n2', 'echo 2 >/proc/sys/kernel/randomize_va_space');
     return lab;
   } catch (error) {
     await lab.down();

@@ -1,4 +1,5 @@
 // Puts a PC into a running lab that the lab's own machines cannot be: one with a drive, or in another network.
+import { labProcessor } from '../../src/lab/qemu.ts';
 import { rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { Lab } from '../../src/lab/lab.ts';
@@ -20,7 +21,7 @@ export async function withMachine(lab: Lab, { name, mac, bridge = 'farm0', qemu 
   rmSync(log, { force: true });
   await lab.exec('sh', ['-c', `ip tuntap add dev ${tap} mode tap && ip link set ${tap} master ${bridge} up`]);
   await lab.exec('qemu-system-x86_64', [
-    ...['-daemonize', '-pidfile', `${log}.pid`, '-m', '512', '-cpu', 'max,erms=off,fsrm=off', '-display', 'none', '-nodefaults', '-vga', 'std'],
+    ...['-daemonize', '-pidfile', `${log}.pid`, '-m', '512', '-cpu', labProcessor, '-display', 'none', '-nodefaults', '-vga', 'std'],
     ...['-netdev', `tap,id=n,ifname=${tap},script=no,downscript=no`, '-device', `virtio-net-pci,netdev=n,mac=${mac},romfile=`],
     ...['-chardev', `socket,id=c,path=${lab.consoleSocket(name)},server=on,wait=off,logfile=${log}`, '-serial', 'chardev:c', ...qemu],
   ]);

@@ -136,6 +136,8 @@ export class Sightings {
     const tookJobs = this.reports.get(node.name)?.takesJobs === true;
     this.reports.set(node.name, report);
     this.cluster.take(report.seen, this.clock.now());
+    // The first report that arrives from a slow machine may say already that it is up.
+    if (before === 'root') this.reached(address, 'agent', systemText(report));
     this.reached(address, report.stage, systemText(report));
     if (before !== report.stage) this.log('info', 'node.stage', { node: node.name, stage: report.stage, detail: report.system });
     if (report.takesJobs === true && !tookJobs) this.log('info', 'node.takes-jobs', { node: node.name });
