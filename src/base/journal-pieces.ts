@@ -3,7 +3,9 @@ import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { systemCode } from './errors.ts';
 
 /** Bytes that are read at once, and replayed in one step. A piece is longer if a single line is. */
-const pieceBytes = 1 << 16;
+const pieceBytes = 1 << 14;
+/** Bytes that are read at once in the search for the end of the last whole line. */
+const searchBytes = 1 << 16;
 
 const lineEnd = 0x0a;
 
@@ -56,7 +58,7 @@ function openIfThere(path: string): number | undefined {
 /** Returns the size of the file without a torn last line. Searches from the end, so that a torn line of any length takes no memory. */
 function wholeBytes(fd: number): number {
   const { size } = fstatSync(fd);
-  const buffer = Buffer.allocUnsafeSlow(Math.min(pieceBytes, size));
+  const buffer = Buffer.allocUnsafeSlow(Math.min(searchBytes, size));
   for (let end = size; end > 0; ) {
     const from = Math.max(0, end - buffer.length);
     const last = buffer.subarray(0, readSync(fd, buffer, 0, end - from, from)).lastIndexOf(lineEnd);

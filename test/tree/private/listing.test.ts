@@ -33,6 +33,15 @@ test('a large directory is listed in many calls without looking at all names in 
     looked += 1;
     return next.call(this);
   });
+  for (const run of store.entries(directory)?.runs ?? []) {
+    const { names } = run;
+    Object.defineProperty(run, 'names', {
+      get: () => {
+        looked += 1;
+        return names;
+      },
+    });
+  }
   const seen: Name[] = [];
   try {
     for (let cookie = 0, listed = [...take(tree, directory, cookie)]; listed.length > 0; listed = [...take(tree, directory, cookie)]) {
