@@ -244,6 +244,10 @@ export class Journal<Entry> {
     await this.compacting?.catch(() => {}); // the caller of `compactInTurns` gets the error
     try {
       await this.stable();
+    } catch (error) {
+      // Lines whose sync has failed can still be read. The next process would append after them, behind a hole on the disk.
+      if (this.isInPlace()) this.compact(readJournal<Entry>(this.path));
+      throw error;
     } finally {
       this.closed = true;
       closeSync(this.fd);

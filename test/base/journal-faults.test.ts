@@ -55,6 +55,17 @@ describeStore('a journal that is rewritten while it goes on', async (directory) 
   return { add, has: (number) => kept.has(number), close: () => journal.close() };
 });
 
+describeStore('a journal that is opened for each entry', async (directory) => {
+  const { Journal, readJournal } = await import('../../src/base/journal.ts');
+  const path = join(directory, 'journal');
+  const add = (number: number) => {
+    const journal = Journal.open<number>(path, () => {});
+    journal.append(number);
+    return journal.close();
+  };
+  return { add, has: (number) => [...readJournal(path)].includes(number), close: async () => {} };
+});
+
 describeStore('the leases', async (directory) => {
   const { openLeases } = await import('../../src/dhcp/leases/lease-store.ts');
   const pool = testPool('10.11.0.10-10.11.0.99');
