@@ -1,10 +1,9 @@
 // Stores the bytes of files that a node has written. Each content is a file in one directory, named by its number.
 
-import { closeSync, existsSync, fstatSync, fsync, fsyncSync, ftruncateSync, renameSync, rmSync, statSync } from 'node:fs';
+import { closeSync, existsSync, fstatSync, fsync, fsyncSync, ftruncateSync, opendirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { filesIn } from '../../base/directory-files.ts';
 import { systemCode } from '../../base/errors.ts';
 import { directoryToDisk } from '../../base/journal.ts';
 import { giveToOwner, makeOwnedDirectory } from '../../base/owner.ts';
@@ -269,5 +268,15 @@ function syncAndClose(fd: number): void {
     fsyncSync(fd);
   } finally {
     closeSync(fd);
+  }
+}
+
+/** Yields the names in a directory of contents one by one, because there can be millions. */
+export function* filesIn(path: string): Iterable<string> {
+  const directory = opendirSync(path, { bufferSize: 256 });
+  try {
+    for (let entry = directory.readSync(); entry !== null; entry = directory.readSync()) yield entry.name;
+  } finally {
+    directory.closeSync();
   }
 }
