@@ -3,7 +3,6 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { sentence } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
-import { OneAtATime } from '../base/one-at-a-time.ts';
 import { squashfsFile } from '../image/built.ts';
 import { aside } from './aside.ts';
 import { imagesDirectory } from './config/directory.ts';
@@ -11,6 +10,7 @@ import type { ImageFaults } from './images/image-faults.ts';
 import type { Images } from './images/images.ts';
 import { imagesOf } from './published/file-owners.ts';
 import type { FollowedFarm, Published } from './published/live.ts';
+import { OneAtATime } from './published/one-at-a-time.ts';
 
 /** Milliseconds between two looks whether an image has changed. */
 const lookEvery = 2000;

@@ -1,5 +1,5 @@
 // Looks into the default image as `farm image build` has made it, and boots its kernel and initramfs in QEMU.
-import { labProcessor } from '../../src/lab/qemu.ts';
+
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
@@ -11,6 +11,7 @@ import { findVersion, manifestOf } from '../../src/farm/images/stored-images.ts'
 import { versionOf } from '../../src/image/built.ts';
 import { parseMtree } from '../../src/image/formats/mtree.ts';
 import { labKernelArgs } from '../../src/lab/lab.ts';
+import { labProcessor } from '../../src/lab/qemu.ts';
 import { imageBase } from '../../src/tree/image-base.ts';
 import { makeFarm } from '../support/farm-under-test.ts';
 

@@ -26,7 +26,8 @@ beforeAll(async () => {
 afterAll(() => lab?.down());
 
 const eventually = (ask: () => Promise<unknown>, wanted: string) => vi.waitFor(async () => expect(await ask()).toBe(wanted), patience);
-const asksAsStranger = (card: string) => eventually(async () => (await fetchStatus(directory)).unknown.find((each) => each.mac === card)?.detail, 'boot medium');
+const asksAsStranger = (card: string) =>
+  eventually(async () => (await fetchStatus(directory)).unknown.find((each) => each.mac === card)?.detail, 'boot medium');
 
 it('the medium has loaders and the image, and nothing of a node', () => {
   const files = execFileSync('xorriso', ['-indev', medium, '-find', '/', '-type', 'f'], { encoding: 'utf8', stdio: 'pipe' });

@@ -1,7 +1,6 @@
 // Starts a Debian machine in QEMU, with a shell on its serial line, to test servers with the kernel's clients.
 // The machine does not boot from the network, so that any server may be tested, and may be away.
 
-import { labProcessor } from '../../src/lab/qemu.ts';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
@@ -11,6 +10,7 @@ import { run } from '../../src/base/processes.ts';
 import { kernelRelease } from '../../src/image/boot/initramfs.ts';
 import { encodeCpio } from '../../src/image/formats/cpio.ts';
 import { labKernelArgs } from '../../src/lab/lab.ts';
+import { labProcessor } from '../../src/lab/qemu.ts';
 
 export interface GuestOptions {
   /** A built image: its kernel, its initramfs' drivers, and `root.squashfs` as the machine's own root unless `root` is given. */

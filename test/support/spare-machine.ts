@@ -1,8 +1,9 @@
 // Puts a PC into a running lab that the lab's own machines cannot be: one with a drive, or in another network.
-import { labProcessor } from '../../src/lab/qemu.ts';
+
 import { rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { Lab } from '../../src/lab/lab.ts';
+import { labProcessor } from '../../src/lab/qemu.ts';
 
 export const uefi: readonly string[] = ['-machine', 'q35', '-bios', '/usr/share/ovmf/OVMF.fd'];
 

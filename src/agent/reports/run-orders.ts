@@ -69,10 +69,16 @@ async function carryOut(orders: readonly Order[], incarnation: number, options: 
 function mosctl({ number, words }: Order, { hpc, tools = join(dirname(process.argv[1] ?? ''), 'farm-tools.mjs') }: OrderTakerOptions): Promise<OrderResult> {
   return new Promise((resolve) => {
     const env = { ...process.env, FARM_HPC: hpc };
-    const child = execFile(process.execPath, [tools, 'mosctl', ...words], { env, timeout: commandTimeout }, (_error, out, complaint) => {
+    const child = execFile(process.execPath, [...snapshotFlags(), tools, 'mosctl', ...words], { env, timeout: commandTimeout }, (_error, out, complaint) => {
       resolve({ number, status: child.exitCode ?? cutOff, out, complaint });
     });
   });
+}
+
+/** Returns the flags that start a tool from the snapshot that this agent has started from; none if it has not. */
+function snapshotFlags(): readonly string[] {
+  const at = process.execArgv.indexOf('--snapshot-blob');
+  return at < 0 ? [] : process.execArgv.slice(at, at + 2);
 }
 
 function post({ server, port }: OrderTakerOptions, body: string): Promise<void> {

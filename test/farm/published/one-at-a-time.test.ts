@@ -1,7 +1,7 @@
 // Work that is asked for while it runs is done once more, and never twice at the same time.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { OneAtATime } from '../../src/base/one-at-a-time.ts';
+import { OneAtATime } from '../../../src/farm/published/one-at-a-time.ts';
 
 it('three requests during a run cause one more run, after it', async () => {
   const steps: string[] = [];
