@@ -3,7 +3,6 @@ import { afterAll, beforeAll, describe } from 'vitest';
 import { together } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
 import { checkpointsWork } from './nodes/checkpoints.ts';
-import { jobsMoveByEngine } from './nodes/engine.ts';
 import { hpcWorks } from './nodes/hpc.ts';
 import { mfsScripts, mfsWorks } from './nodes/mfs.ts';
 import { migrationWorks } from './nodes/migration.ts';
@@ -14,11 +13,7 @@ const nodes = (): ThreeNodes => three;
 beforeAll(async () => {
   three = await startThreeNodes('nodes-test', {
     files: () => mfsScripts,
-    programs: [
-      new URL('../support/hpc-node.ts', import.meta.url),
-      new URL('../support/mfs-node.ts', import.meta.url),
-      new URL('../support/job-node.ts', import.meta.url),
-    ],
+    programs: [new URL('../support/hpc-node.ts', import.meta.url), new URL('../support/mfs-node.ts', import.meta.url)],
     ...together,
   });
 }, 1_500_000);
@@ -29,7 +24,6 @@ afterAll(async () => {
 
 describe('/hpc', () => hpcWorks(nodes));
 describe('/mfs', () => mfsWorks(nodes));
-describe('the engine of jobs', () => jobsMoveByEngine(nodes));
 describe('migration', () => migrationWorks(nodes));
 // The last: it switches machines off.
 describe('checkpoints', () => checkpointsWork(nodes));

@@ -56,19 +56,18 @@ export function migrationWorks(nodes: () => ThreeNodes): void {
 
   describe('ten loops of awk, as in the HOWTO', () => {
     it('spread by themselves over three nodes and end with the right output', async () => {
-      const loop = `mosrun awk "BEGIN { for (i = 0; i < 12000; i++) for (j = 0; j < 2000; j++) s += j % 7; print s }" > /run/awk.$n &`;
-      await n1(`for n in 1 2 3 4 5 6 7 8 9 10; do ${loop} done; sleep 1; echo begun`);
+      // The loops go on until they have spread, however fast the machines are, and print the mean of their rounds.
+      const rounds = 'do { for (j = 0; j < 700000; j++) s += j % 7; n++ } while ((getline < "/run/enough") < 0); print s / n';
+      const loop = `mosrun awk 'BEGIN { ${rounds} }' > /run/awk.$n & LOOPS="$LOOPS $!"`;
+      await n1(`rm -f /run/enough; LOOPS=; for n in 1 2 3 4 5 6 7 8 9 10; do ${loop}; done; echo begun`);
       const nodes = new Set<string>();
-      let left = 10;
-      for (const end = Date.now() + 540_000; Date.now() < end && left > 0; ) {
-        const words = (await n1('sleep 3; cat /hpc/jobs/*/where 2>/dev/null; true')).split('\n').filter((word) => /^\d+$/.test(word));
+      for (const end = Date.now() + 480_000; Date.now() < end && nodes.size < 3; ) {
+        const words = (await n1('sleep 3; cat /hpc/jobs/*/where 2>/dev/null; true', 300)).split('\n').filter((word) => /^\d+$/.test(word));
         for (const word of words) nodes.add(word);
-        left = Number(await n1('pgrep -fc "[m]osrun awk"; true'));
       }
-      expect(left).toBe(0);
-      expect(await n1('cat /run/awk.* | sort | uniq -c')).toMatch(/^10 \d+$/);
+      expect(await n1('touch /run/enough; wait $LOOPS; cat /run/awk.* | sort | uniq -c', 400)).toBe('10 2100000');
       const moves = await n1('journalctl -u farm-agent --no-pager -o cat | grep "move\\." | tail -n 30');
       expect([...nodes].sort(), moves).toEqual(['0', '2', '3']);
-    });
+    }, 1_200_000);
   });
 }

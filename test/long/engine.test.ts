@@ -1,0 +1,14 @@
+// The engine of jobs by itself, in real kernels: jobs of every kind are frozen, restored and moved.
+import { afterAll, beforeAll, describe } from 'vitest';
+import { jobsMoveByEngine } from '../machines/nodes/engine.ts';
+import { together } from '../support/saved-nodes.ts';
+import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
+
+let three: ThreeNodes;
+
+beforeAll(async () => {
+  three = await startThreeNodes('engine-test', { programs: [new URL('../support/job-node.ts', import.meta.url)], ...together });
+}, 1_500_000);
+afterAll(() => three?.end());
+
+describe('the engine of jobs', () => jobsMoveByEngine(() => three));
