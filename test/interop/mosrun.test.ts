@@ -310,6 +310,8 @@ describe('when an agent ends', () => {
   test('a program sees the end of its input, though who wrote that has ended before the next one', async () => {
     const input = 'seq 1 45000';
     const { said, pid } = await elsewhere('waits', 'touch waits; until [ -e reads ]; do sleep 0.1; done; cksum', `${input} > long; exec < long`);
+    // The writer can end only while an agent takes its bytes. The two that stay carry the output.
+    await expect.poll(() => sh(`pgrep -c -r R,S,D -P ${pid} -x cat`), { timeout: 10_000 }).toBe('2\n[0]');
     await withoutAgent(() => expect.poll(() => sh(`pgrep -P ${pid} -x cat`), { timeout: 10_000 }).toBe('[1]'));
     writeFileSync(join(top, 'reads'), '');
     expect(await said).toBe(await sh(`${input} | cksum`));
@@ -383,8 +385,9 @@ describe('when an agent ends', () => {
   });
 
   test('a node that is lost ends its jobs like a crash', async () => {
-    const job = sh(`exec mosrun -2 ${untilNobodyListens('there')} > /dev/null`);
-    await expect.poll(() => existsSync(join(top, 'there')), { timeout: 10_000 }).toBe(true);
+    const job = sh(`exec mosrun -2 ${untilNobodyListens('there')} > heard`);
+    // The program runs before its home knows that. Its output comes after.
+    await expect.poll(() => readFileSync(join(top, 'heard'), 'utf8'), { timeout: 10_000 }).not.toBe('');
     await two.end('SIGKILL');
     one.child.stdin.write('gone 2\n');
     expect(await job).toMatch(/^mosrun: the job is lost: node 2, where it ran, is down\n\[SIGKILL\]$/);
@@ -439,6 +442,7 @@ describe('a program', () => {
     terminal.type('fg\n');
     await terminal.shows('fg');
     await terminal.shows('mosrun sh');
+    await expect.poll(() => sh(`stty -a -F /dev/$(ps -o tty= ${pid})`), { timeout: 10_000 }).toContain('-opost'); // mosrun has made it raw again
     terminal.type('two\n');
     await terminal.shows('two\r\ntwo');
     terminal.type('\x04');

@@ -133,7 +133,7 @@ afterAll(() => {
 describe('farm unit --sockets', () => {
   it('systemd understands every line of its units', () => {
     const paths = readdirSync(units).map((name) => join(units, name));
-    expect(paths.length).toBe(4);
+    expect(paths.length).toBe(5);
     const { stdout, stderr, status } = spawnSync('systemd-analyze', ['verify', ...paths], { encoding: 'utf8' });
     // Of the units of this machine, which it reads too, others may be wrong.
     const said = `${stdout}${stderr}`.split('\n').filter((line) => line.includes(units));

@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { bundle, ip, makeSpaces, removeSpaces } from '../interop/namespaces.ts';
-import { makeSmallFarm, makeSmallImage } from './small-farm.ts';
+import { makeImage } from './made-image.ts';
+import { makeSmallFarm } from './small-farm.ts';
 
 const command = fileURLToPath(new URL('../../bin/farm', import.meta.url));
-const version = '0123456789ab';
 
 /** Time for one start of the server with its load, in milliseconds. */
 export const killPatience = 20_000;
@@ -18,7 +18,7 @@ export const killPatience = 20_000;
 export async function killUnderLoad(kills: number, seed: number): Promise<Readonly<Record<'kills' | 'found', number>>> {
   const top = mkdtempSync(join(tmpdir(), 'farm-killed-'));
   const [farm, witness, space] = [join(top, 'farm'), join(top, 'witness.mjs'), `fk${process.pid}`];
-  makeSmallImage(farm, version, ['home']);
+  const version = await makeImage(join(farm, 'images'), { name: 'debian-13', files: { 'home/readme': '' } });
   makeSmallFarm(farm, [
     ...['name: lab', 'nfs: { processes: 2 }', 'networks: { main: { interface: lo, address: 10.11.0.1/24 } }'],
     'profiles: { default: { root_access: { privileged: false }, shared: [{ path: /home, squash: none, privileged: false }] } }',
