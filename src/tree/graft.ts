@@ -146,7 +146,7 @@ function leaf(file: OverlayFile, id: ObjectId, parent: ObjectId, name: Name, ima
 }
 
 /**
- * Returns the time of a rendered file. The time is a hash of the content, so it changes exactly when the content does. By that, NFS clients
+ * Returns the time of a rendered file. Its nanoseconds are a hash of the content, so the time changes exactly when the content does. By that, NFS clients
  * notice that their cached pages are old (RFC 1813 4.11).
  */
 function contentTime(seconds: number, body: OverlayFile['body']): Timestamp {
@@ -157,16 +157,11 @@ function contentTime(seconds: number, body: OverlayFile['body']): Timestamp {
   return hashedTime(seconds, hash);
 }
 
-/** Returns the time of a directory. The time is a hash of the entries, so it changes exactly when the entries do. */
+/** Returns the time of a directory. Its nanoseconds are a hash of the entries, so the time changes exactly when the entries do. */
 function directoryTime(time: Timestamp, entries: readonly DirectoryEntry[]): Timestamp {
   return hashedTime(time.seconds, createHash('sha256').update(entries.map(({ id, name }) => `${id}\0${name}\0`).join('')));
 }
 
-/** Number of different whole seconds that a hashed time can have: twelve days. */
-const secondsSpread = 2 ** 20;
-
-/** Returns a time shortly before `latest`. The seconds differ with the hash too, because cron, Python's caches and rsync compare nothing else. */
-function hashedTime(latest: number, hash: Hash): Timestamp {
-  const digest = hash.digest();
-  return { seconds: Math.abs(latest - 1 - (digest.readUInt32BE(4) % secondsSpread)), nanoseconds: digest.readUInt32BE(0) % 1_000_000_000 };
+function hashedTime(seconds: number, hash: Hash): Timestamp {
+  return { seconds, nanoseconds: hash.digest().readUInt32BE(0) % 1_000_000_000 };
 }

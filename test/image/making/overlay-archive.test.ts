@@ -46,7 +46,7 @@ function list(archive: Buffer): readonly string[] {
   return text
     .trim()
     .split('\n')
-    .map((line) => line.replace(/\s+/g, ' ').replace(/ 1970-01-\d\d \d\d:\d\d/, ''));
+    .map((line) => line.replace(/\s+/g, ' ').replace(/ 1970-01-01 00:00/, ''));
 }
 
 describe('the overlay archive of a node', () => {

@@ -195,8 +195,8 @@ describe('rendered overlays', () => {
       (base) => open(temporaryDirectory(), base).tree,
     );
     expect(at(one!, 'etc/a')).toBe(at(two!, 'etc/a'));
-    expect(one!.attributes(at(one!, 'etc/a')).mtime.seconds).not.toBe(two!.attributes(at(two!, 'etc/a')).mtime.seconds);
-    expect(one!.attributes(at(one!, 'etc')).mtime.seconds).not.toBe(two!.attributes(at(two!, 'etc')).mtime.seconds);
+    expect(one!.attributes(at(one!, 'etc/a')).mtime).not.toEqual(two!.attributes(at(two!, 'etc/a')).mtime);
+    expect(one!.attributes(at(one!, 'etc')).mtime).not.toEqual(two!.attributes(at(two!, 'etc')).mtime);
   });
 });
 
