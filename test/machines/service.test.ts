@@ -54,7 +54,7 @@ afterAll(async () => {
 
 /** What the client in the namespace is given. */
 async function leased(card = 'c0'): Promise<string> {
-  return guest.run(`ip netns exec client /busybox udhcpc -i ${card} -n -q -f -t 8 -T 2 -s /root/bound 2>/dev/null`, slow);
+  return guest.run(`ip netns exec client /busybox udhcpc -i ${card} -n -q -f -t ${slow / 2} -T 2 -s /root/bound 2>/dev/null`, slow);
 }
 
 async function shown(...names: readonly string[]): Promise<readonly string[]> {

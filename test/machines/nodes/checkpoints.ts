@@ -43,7 +43,7 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
       await nodes().lab.power('n2', 'off');
       const again = await eventually(() => jobs().jobs.find(({ id, node }) => id === job.id && node !== 2), lostSeconds, 'it runs on another node');
       expect(again.home).toBe(1);
-      expect(await n1('wait; echo over; tail -1 /run/count', 600)).toBe('over\n400');
+      expect(await n1('wait $P; echo over; tail -1 /run/count', 600)).toBe('over\n400');
       expect(await n1('seq 400 | cmp - /run/count && echo same')).toBe('same');
       expect(jobs()).toMatchObject({ jobs: [], left: [] });
     }, 1200_000);
