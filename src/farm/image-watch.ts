@@ -15,9 +15,10 @@ import { OneAtATime } from './published/one-at-a-time.ts';
 /** Milliseconds between two looks whether an image has changed. */
 const lookEvery = 2000;
 const watched = ['.', 'manifest.json', 'root.mtree', 'kernel', 'initramfs', squashfsFile];
+const noFaults: ImageFaults = { damaged: [], misplaced: [] };
 
 export class ImageWatch {
-  faults: ImageFaults = { damaged: [], misplaced: [] };
+  faults: ImageFaults = noFaults;
   private readonly live: FollowedFarm;
   private readonly images: Images;
   private readonly log: Log;
@@ -48,7 +49,8 @@ export class ImageWatch {
     const stamps = (await Promise.all(paths.map((path) => stat(path).then(({ ino, ctimeMs }) => `${ino} ${ctimeMs}`, sentence)))).join();
     if (this.checked?.published === published && this.checked.stamps === stamps) return;
     this.checked = { published, stamps };
-    this.faults = await aside('imageFaults', { directory, names, overlay: published.overlay });
+    const isAnyBuilt = names.some((name) => this.images.current(name) !== undefined);
+    this.faults = isAnyBuilt ? await aside('imageFaults', { directory, names, overlay: published.overlay }) : noFaults;
     this.tell(published);
   }
 

@@ -10,7 +10,8 @@ import { buildImage } from '../../src/image/making/build.ts';
 import type { OnProgress } from '../../src/image/progress.ts';
 import { top } from './farm-under-test.ts';
 
-export function buildTrials(recipe: string): void {
+/** `moments` are the words of mmdebstrap at which builds are interrupted. */
+export function buildTrials(recipe: string, moments: readonly string[]): void {
   let directory: string;
   let imagesDirectory: string;
   let image: BuiltImage;
@@ -31,7 +32,7 @@ export function buildTrials(recipe: string): void {
     expect(progress).toEqual([...progress].sort());
   });
 
-  test.each(['extracting', 'creating tarball'])('survives a build that is interrupted at "%s", of which nothing is left, mounts included', async (when) => {
+  test.each(moments)('survives a build that is interrupted at "%s", of which nothing is left, mounts included', async (when) => {
     const abort = new AbortController();
     const steps = new Set<string>();
     const interrupted = startBuild(abort.signal, (step, detail) => {
