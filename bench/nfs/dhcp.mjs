@@ -104,6 +104,7 @@ async function pingNfs(seconds) {
     latencies.push(performance.now() - sent);
   }
   socket.destroy();
+  latencies.shift(); // a new connection waits for a reload that is under way
   return { latencies, asked: latencies.length };
 }
 
