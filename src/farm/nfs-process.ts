@@ -4,6 +4,7 @@ import { deserialize } from 'node:v8';
 import { systemClock } from '../base/clock.ts';
 import { sentence } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
+import { DoneCalls } from '../nfs/done-calls.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import { claimedOwner, mountedPath } from '../nfs/routing.ts';
 import { nfsPrograms } from '../nfs/server.ts';
@@ -12,6 +13,7 @@ import { Relay, startRelay } from '../rpc/process-relay.ts';
 import type { PassOn } from '../rpc/program.ts';
 import { ReplyCache } from '../rpc/reply-cache.ts';
 import { openAcceptor, type RpcAcceptor, rpcFault } from '../rpc/server.ts';
+import { nfsDoneCalls } from './config/directory.ts';
 import { indexFarm } from './config/registry.ts';
 import { firstSharedOwner } from './config/shared.ts';
 import { Images } from './images/images.ts';
@@ -67,7 +69,8 @@ async function start({ index, relays, directory, key, served }: Extract<ToProces
   const images = new Images(directory, served.overlay);
   const views = new NodeViews(farm, images, systemClock, log);
   const observe = (event: NfsEvent) => tell({ kind: 'observed', event, begins: event.kind === 'mounted' && views.begins(event.path) });
-  const programs = nfsPrograms({ exports: views, key: handleKey(Buffer.from(key)), log, observe });
+  const doneCalls = new DoneCalls(nfsDoneCalls(directory, index), log);
+  const programs = nfsPrograms({ exports: views, key: handleKey(Buffer.from(key)), doneCalls, log, observe });
   const others = relays.map((path) => new Relay(path));
   const passOn: PassOn = (peer, call, args, message) => {
     if (index === sharedProcess) return undefined;
@@ -85,6 +88,7 @@ async function start({ index, relays, directory, key, served }: Extract<ToProces
     relay.close();
     for (const other of others) other.close();
     await views.close();
+    doneCalls.close();
   };
   return { farm, images, views, locks, lockServers, acceptor, close };
 }

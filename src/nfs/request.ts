@@ -7,6 +7,7 @@ import type { Attributes, Name, ObjectId, Tree } from '../tree/tree.ts';
 import { nameMax } from '../tree/tree.ts';
 import { hears, type User, userOf } from './access.ts';
 import type { FileAttributes, Fsid, Wcc } from './attributes.ts';
+import type { DoneCalls } from './done-calls.ts';
 import type { NfsExports, ServedTree } from './exports.ts';
 import type { FileHandles } from './handles.ts';
 import { NotReady } from './not-ready.ts';
@@ -18,6 +19,8 @@ export interface NfsState {
   readonly exports: NfsExports;
   readonly handles: FileHandles;
   readonly verifier: WriteVerifier;
+  /** Calls that have changed names, kept for the next server; absent if no server follows this one. */
+  readonly doneCalls?: DoneCalls | undefined;
   /** Buffers that READ fills and the socket gives back when they are sent. */
   readonly buffers: LentBuffers;
   /** Reports an exception that is neither a `TreeError` nor a `Refusal`: a fault of the program. */
@@ -96,6 +99,16 @@ export function asFile(object: OpenObject): OpenObject {
   if (object.attributes.kind === 'directory') throw new Refusal('ISDIR');
   if (object.attributes.kind !== 'file') throw new Refusal('INVAL');
   return object;
+}
+
+/** Notes that this call has changed a name. The server may be killed before it answers. */
+export function noteDone({ state, caller }: Request): void {
+  state.doneCalls?.note(caller);
+}
+
+/** Returns true if an earlier server has carried out this very call. A name that is already as the call wants it is no error then. */
+export function wasDone({ state, caller }: Request): boolean {
+  return state.doneCalls?.has(caller) === true;
 }
 
 export function refuseUnless(allowed: boolean, otherwise: Failure = 'ACCES'): void {

@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { LentBuffers } from '../base/lent.ts';
 import type { Log } from '../base/log.ts';
 import type { Program } from '../rpc/program.ts';
+import type { DoneCalls } from './done-calls.ts';
 import type { NfsEvent, NfsExports } from './exports.ts';
 import { FileHandles } from './handles.ts';
 import { mountVersions } from './mount.ts';
@@ -21,6 +22,7 @@ export interface NfsOptions {
   readonly exports: NfsExports;
   /** The farm's secret for file handles. With another key all mounts go stale. */
   readonly key: Buffer;
+  readonly doneCalls?: DoneCalls;
   readonly log: Log;
   readonly observe?: (event: NfsEvent) => void;
 }
@@ -32,7 +34,7 @@ export const nfsVersions = [
 ] as const;
 
 /** The programs NFS and MOUNT. An RPC server (rpc/server.ts) gives them the calls that it receives. */
-export function nfsPrograms({ exports, key, log, observe }: NfsOptions): readonly Program[] {
+export function nfsPrograms({ exports, key, doneCalls, log, observe }: NfsOptions): readonly Program[] {
   const handles = new FileHandles(key);
   const verifier = writeVerifier(() => randomBytes(verifierBytes));
   const fault = (error: unknown) => log('error', 'nfs.fault', { error: error instanceof Error ? error.stack : String(error) });
@@ -40,7 +42,7 @@ export function nfsPrograms({ exports, key, log, observe }: NfsOptions): readonl
     logEvent(log, event);
     observe?.(event);
   };
-  const state = { exports, handles, verifier, buffers: new LentBuffers(), fault };
+  const state = { exports, handles, verifier, doneCalls, buffers: new LentBuffers(), fault };
   return [
     {
       number: nfsProgram,

@@ -17,6 +17,8 @@ export interface Peer {
 /** The client with the credential that came with its call. */
 export interface Caller extends Peer {
   readonly credential: Credential;
+  /** Names a call that must not run twice: the same text whenever this client sends this call. Undefined for other calls. */
+  readonly callKey?: string | undefined;
 }
 
 export interface Procedure {
@@ -78,7 +80,7 @@ export function answer(answering: AnswerContext, peer: Peer, message: Buffer): R
   }
   const procedure = procedures[call.procedure];
   if (procedure === undefined) return { kind: 'procedure-unavailable', xid };
-  const done = (): Reply | Promise<Reply> => perform(answering, procedure, peer, call, reader, message);
+  const done = (callKey?: string): Reply | Promise<Reply> => perform(answering, procedure, peer, call, reader, message, callKey);
   return procedure.once && answering.replies !== undefined ? answering.replies.once(peer.client, message, done) : done();
 }
 
@@ -96,13 +98,21 @@ export function encodeAnswer(answering: Pick<AnswerContext, 'fault'>, writer: By
   }
 }
 
-function perform(answering: AnswerContext, procedure: Procedure, peer: Peer, call: Call, args: ByteReader, message: Buffer): Reply | Promise<Reply> {
+function perform(
+  answering: AnswerContext,
+  procedure: Procedure,
+  peer: Peer,
+  call: Call,
+  args: ByteReader,
+  message: Buffer,
+  callKey: string | undefined,
+): Reply | Promise<Reply> {
   const { xid } = call;
   try {
     const passedOn = answering.passOn?.(peer, call, new ByteReader(message, args.offset), message);
     if (passedOn !== undefined) return passedOn;
     const { client, port, transport } = peer;
-    const body = procedure.run({ client, port, transport, credential: call.credential }, args);
+    const body = procedure.run({ client, port, transport, credential: call.credential, callKey }, args);
     if (!(body instanceof Promise)) return { kind: 'success', xid, body };
     return body.then(
       (settled) => ({ kind: 'success', xid, body: settled }) as const,

@@ -41,8 +41,8 @@ export class ReplyCache {
     this.most = most;
   }
 
-  /** Returns the remembered answer to this message of this client; if there is none, runs `perform` and remembers its answer. */
-  once(client: Ipv4, message: Buffer, perform: () => Reply | Promise<Reply>): Reply | Promise<Reply> {
+  /** Returns the remembered answer to this message of this client; if there is none, runs `perform` with the call's key and remembers its answer. */
+  once(client: Ipv4, message: Buffer, perform: (key: string) => Reply | Promise<Reply>): Reply | Promise<Reply> {
     const now = this.clock.now();
     const answers = this.clients.get(client) ?? new Map<string, Answer>();
     this.clients.delete(client);
@@ -51,7 +51,7 @@ export class ReplyCache {
     const key = callKey(message);
     const known = answers.get(key);
     if (known !== undefined) return known.reply;
-    const answer: Answer = { at: now, reply: perform() };
+    const answer: Answer = { at: now, reply: perform(key) };
     answers.set(key, answer);
     this.count += 1;
     this.makeRoom(answers);

@@ -123,6 +123,11 @@ const operations: readonly (readonly [sentence: string, lines: string, says: str
   ['free space is told', 'set -- $(stat -f -c "%b %f" .); [ $1 -gt 1000 ] && [ $2 -gt 100 ] && [ $1 -ge $2 ] && echo plausible', 'plausible'],
 ];
 
+/** perl: makes the calls that fail if they run twice, again and again, and prints each error. */
+const namesChange = `$| = 1; for (1..100) { print "under way\\n" if $_ == 5;
+  mkdir "d" or print "mkdir: $!\\n"; symlink "d", "s" or print "symlink: $!\\n"; link "s", "l" or print "link: $!\\n"; rename "l", "r" or print "rename: $!\\n";
+  unlink("r", "s") == 2 or print "unlink: $!\\n"; rmdir "d" or print "rmdir: $!\\n" }`;
+
 describe.each([3, 2])("Linux' client of version %i", (version) => {
   const root = `/mnt/v${version}`;
 
@@ -139,11 +144,20 @@ describe.each([3, 2])("Linux' client of version %i", (version) => {
 
   it('notices of a server that is killed only that it waits', async () => {
     const from = '/usr/lib/x86_64-linux-gnu/perl-base';
-    const copied = guest.run(`cp -av ${from} ${root}/root/${version} && echo copied | tail -n 1`, 120);
+    // The complaints of cp come last, where the report of a failure shows them.
+    const copied = guest.run(`cp -av ${from} ${root}/root/${version} 2> /complaints; cat /complaints; echo copied`, 120);
     await guest.printed(/(.*' -> '.*\r?\n){60}/);
     await kill(server);
     server = await serve();
-    expect(await copied).toMatch(/copied$/);
+    expect(await copied).toMatch(/'\ncopied$/);
     expect(await guest.run(`${forget}; diff -r ${from} ${root}/root/${version}/perl-base && echo the same`)).toBe('the same');
+  });
+
+  it.each([1, 2])('gets no error for a change of names that a killed server has made and not answered (%i)', async () => {
+    const changed = guest.run(`cd ${root}/root/${version}; perl -e '${namesChange}'; cd /`, 120);
+    await guest.printed(/under way\r?\n/);
+    await kill(server);
+    server = await serve();
+    expect(await changed).toBe('under way');
   });
 });

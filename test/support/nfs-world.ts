@@ -1,6 +1,7 @@
 // Answers NFS and MOUNT calls from a tree in memory, without sockets, through all layers of the server.
 import type { Ipv4 } from '../../src/base/addresses.ts';
 import { LentBuffers } from '../../src/base/lent.ts';
+import type { DoneCalls } from '../../src/nfs/done-calls.ts';
 import type { NfsEvent, NfsExports } from '../../src/nfs/exports.ts';
 import { FileHandles } from '../../src/nfs/handles.ts';
 import { mountVersions } from '../../src/nfs/mount.ts';
@@ -30,7 +31,7 @@ export interface NfsWorld {
 
 export const worldOwner = 7;
 
-export function nfsWorld(tree: Tree, exports: NfsExports = singleExport(tree, loopback, worldOwner)): NfsWorld {
+export function nfsWorld(tree: Tree, exports: NfsExports = singleExport(tree, loopback, worldOwner), doneCalls?: DoneCalls): NfsWorld {
   const handles = new FileHandles(testKey);
   const events: NfsEvent[] = [];
   const faults: unknown[] = [];
@@ -40,7 +41,7 @@ export function nfsWorld(tree: Tree, exports: NfsExports = singleExport(tree, lo
     starts += 1;
     return Buffer.from(`verify-${starts}`);
   });
-  const state = { exports, handles, verifier, buffers: new LentBuffers(), fault };
+  const state = { exports, handles, verifier, doneCalls, buffers: new LentBuffers(), fault };
   const answering: AnswerContext = {
     programs: new Map([
       [

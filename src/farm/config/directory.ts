@@ -88,6 +88,11 @@ export function nfsRelay(farm: string, index: number): string {
   return join(stateDirectory(farm), `nfs-${index}.sock`);
 }
 
+/** The file in which an NFS process notes its last changes of names, for the process that follows it. */
+export function nfsDoneCalls(farm: string, index: number): string {
+  return join(stateDirectory(farm), `nfs-${index}.done`);
+}
+
 /** The virtual farm's sockets and logs. */
 export function labDirectory(farm: string): string {
   return join(farm, '.lab');

@@ -1,7 +1,7 @@
 // CREATE, MKDIR, SYMLINK and MKNOD: make new objects. RFC 1813 3.3.8 to 3.3.11.
 import type { AttributeChange, Kind, NewObject, ObjectId } from '../../tree/tree.ts';
 import { initialAttributes, mayChangeNames, permits } from '../access.ts';
-import { asDirectory, attributesOf, entryName, handleOf, modify, type OpenObject, type Request, refuseUnless } from '../request.ts';
+import { asDirectory, attributesOf, entryName, handleOf, modify, noteDone, type OpenObject, type Request, refuseUnless, wasDone } from '../request.ts';
 import { Refusal } from '../status.ts';
 import type { CreateArguments, MkdirArguments, MknodArguments, NameAt, SymlinkArguments } from './arguments.ts';
 import { applyChange } from './getattr-setattr.ts';
@@ -19,6 +19,7 @@ export function create(request: Request, { directory: handle, name, how }: Creat
     const existing = findName(parent, entryName(name, 'EXIST'));
     if (how.mode === 'exclusive') return described(request, parent, createExclusively(request, parent, name, existing, how.verifier));
     if (existing === undefined) return described(request, parent, make(request, parent, name, { kind: 'file' }, how.change));
+    if (wasDone(request)) return described(request, parent, existing);
     refuseUnless(how.mode === 'unchecked', 'EXIST');
     const { attributes } = attributesOf(parent, existing);
     if (how.opensSpecial && specialKinds.includes(attributes.kind)) {
@@ -61,8 +62,11 @@ interface Wanted {
 function makeAt(request: Request, { directory: handle, name }: NameAt, wanted: (parent: OpenObject) => Wanted): Promise<CreateResult> {
   return modify(request, handle, (object) => {
     const parent = asDirectory(object);
-    const taken = findName(parent, entryName(name, 'EXIST')) !== undefined;
-    refuseUnless(!taken, 'EXIST');
+    const existing = findName(parent, entryName(name, 'EXIST'));
+    if (existing !== undefined) {
+      refuseUnless(wasDone(request), 'EXIST');
+      return described(request, parent, existing);
+    }
     const { object: kind, change } = wanted(parent);
     return described(request, parent, make(request, parent, name, kind, change));
   });
@@ -72,7 +76,9 @@ function make(request: Request, parent: OpenObject, name: string, object: NewObj
   refuseUnless(mayChangeNames(parent.attributes, parent.user));
   const change = initialAttributes(parent.attributes, parent.user, object.kind, asked);
   refuseUnless((change.size ?? 0) <= request.limits.fileSizeMax, 'FBIG');
-  return parent.tree.create(parent.id, name, object, change);
+  const id = parent.tree.create(parent.id, name, object, change);
+  noteDone(request);
+  return id;
 }
 
 function described(request: Request, parent: OpenObject, id: ObjectId) {

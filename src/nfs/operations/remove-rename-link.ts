@@ -7,12 +7,14 @@ import {
   attributesOf,
   entryName,
   modify,
+  noteDone,
   type OpenObject,
   openToChange,
   type Request,
   refuseUnless,
   statusFor,
   waitForDisk,
+  wasDone,
   wccOf,
 } from '../request.ts';
 import type { LinkArguments, NameAt, RenameArguments } from './arguments.ts';
@@ -22,8 +24,10 @@ import type { ChangeResult, LinkResult, RenameResult } from './results.ts';
 export function remove(request: Request, { directory: handle, name }: NameAt): Promise<ChangeResult> {
   return modify(request, handle, (object) => {
     const parent = asDirectory(object);
+    if (isGoneByThisCall(request, parent, name)) return {};
     removable(parent, entryName(name, 'INVAL'));
     parent.tree.remove(parent.id, name);
+    noteDone(request);
     return {};
   });
 }
@@ -31,10 +35,16 @@ export function remove(request: Request, { directory: handle, name }: NameAt): P
 export function rmdir(request: Request, { directory: handle, name }: NameAt): Promise<ChangeResult> {
   return modify(request, handle, (object) => {
     const parent = asDirectory(object);
+    if (isGoneByThisCall(request, parent, name)) return {};
     removable(parent, entryName(name, 'INVAL'));
     parent.tree.removeDirectory(parent.id, name);
+    noteDone(request);
     return {};
   });
+}
+
+function isGoneByThisCall(request: Request, parent: OpenObject, name: string): boolean {
+  return wasDone(request) && findName(parent, entryName(name, 'INVAL')) === undefined;
 }
 
 /**
@@ -56,7 +66,7 @@ export async function rename(request: Request, args: RenameArguments): Promise<R
   try {
     from = openToChange(request, args.from.directory);
     to = openToChange(request, args.to.directory);
-    move(asDirectory(from), args.from.name, asDirectory(to), args.to.name);
+    move(request, asDirectory(from), args.from.name, asDirectory(to), args.to.name);
     wcc = { from: wccOf(request, from), to: wccOf(request, to) };
     await waitForDisk(request, from.tree.stable());
     return { status: 'OK', ...wcc };
@@ -65,8 +75,9 @@ export async function rename(request: Request, args: RenameArguments): Promise<R
   }
 }
 
-function move(from: OpenObject, name: string, to: OpenObject, newName: string): void {
+function move(request: Request, from: OpenObject, name: string, to: OpenObject, newName: string): void {
   refuseUnless(sameView(from, to), 'XDEV');
+  if (isGoneByThisCall(request, from, name)) return;
   const object = removable(from, entryName(name, 'INVAL'));
   const replaced = findName(to, entryName(newName, 'EXIST'));
   refuseUnless(mayChangeNames(to.attributes, to.user));
@@ -74,6 +85,7 @@ function move(from: OpenObject, name: string, to: OpenObject, newName: string): 
   // A directory that moves gets another `..`, which is a change of the directory itself.
   if (object.kind === 'directory' && from.id !== to.id) refuseUnless(permits(object, from.user, 'write'));
   from.tree.rename(from.id, name, to.id, newName);
+  noteDone(request);
 }
 
 function sameView({ fsid: one }: OpenObject, { fsid: other }: OpenObject): boolean {
@@ -87,7 +99,7 @@ export async function link(request: Request, args: LinkArguments): Promise<LinkR
   try {
     object = openToChange(request, args.file);
     parent = openToChange(request, args.link.directory);
-    addLink(object, asDirectory(parent), args.link.name);
+    addLink(request, object, asDirectory(parent), args.link.name);
     changed = { attributes: attributesOf(object, object.id), wcc: wccOf(request, parent) };
     await waitForDisk(request, parent.tree.stable());
     return { status: 'OK', ...changed };
@@ -96,10 +108,13 @@ export async function link(request: Request, args: LinkArguments): Promise<LinkR
   }
 }
 
-function addLink(object: OpenObject, parent: OpenObject, name: string): void {
+function addLink(request: Request, object: OpenObject, parent: OpenObject, name: string): void {
   refuseUnless(sameView(object, parent), 'XDEV');
   refuseUnless(object.attributes.kind !== 'directory', 'ISDIR');
-  refuseUnless(findName(parent, entryName(name, 'EXIST')) === undefined, 'EXIST');
+  const existing = findName(parent, entryName(name, 'EXIST'));
+  if (existing === object.id && wasDone(request)) return;
+  refuseUnless(existing === undefined, 'EXIST');
   refuseUnless(mayChangeNames(parent.attributes, parent.user));
   parent.tree.link(object.id, parent.id, name);
+  noteDone(request);
 }
