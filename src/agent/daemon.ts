@@ -9,6 +9,7 @@ import type { AgentReport, Stage } from '../cluster/server-messages/report.ts';
 import { notReady, tellNoJobs } from './home/no-jobs.ts';
 import { startHpc } from './hpc/server.ts';
 import { hpcSource } from './hpc-source.ts';
+import { loggedIn } from './machine/people.ts';
 import { takePrecedence } from './machine/precedence.ts';
 import { hardware, openSampler } from './machine/sample.ts';
 import { followSpeed } from './machine/speed.ts';
@@ -184,6 +185,7 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
           agentVersion,
           incarnation: state.get().incarnation,
           map: () => map.file.map,
+          nameOf: (other) => nameIn(map.file, other),
           keys: () => key.keys,
           table,
           tell,
@@ -191,7 +193,7 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
           sampler,
         },
         ...{ server: settings.server, homeLost: config.homeLost, mfsCache: config.mfsCache },
-        ...{ measures: own.measures, program: process.argv[1], refuse: count, log },
+        ...{ measures: own.measures, program: process.argv[1], report: () => reporter?.poke(), refuse: count, log },
       });
       reporter?.poke();
     } catch (error) {
@@ -211,6 +213,8 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
       system: word,
       failedUnits,
       takesJobs: peers?.migration !== undefined,
+      people: loggedIn(),
+      jobs: peers?.migration?.reportedJobs() ?? [],
       cpus: sampler.cpus(),
       version: agentVersion,
     };
@@ -242,6 +246,11 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
       log('info', 'agent.ended');
     },
   };
+}
+
+function nameIn({ map, names }: MapFile, id: number): string {
+  const address = map.addresses.get(id);
+  return address === undefined ? 'unknown' : (names.get(address) ?? address);
 }
 
 function discoveredMap(entries: MapFile['entries']): MapFile {

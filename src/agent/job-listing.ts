@@ -1,8 +1,9 @@
 // Describes the jobs of this home: for `farm job` on the server, and for why(1).
 import { basename } from 'node:path';
-import { argsTold, argTold, type JobListed } from '../cluster/server-messages/jobs.ts';
+import { argsTold, argTold, type JobListed, type JobReported } from '../cluster/server-messages/jobs.ts';
 import type { ShownJob } from './balancing/home-side.ts';
 import type { HomeJob } from './home/home-table.ts';
+import type { HpcJob } from './hpc/job-files.ts';
 
 /** Returns a job as the farm's server hears of it. */
 export function listed({ spec, node, news, checkpoint, options, state, began, since, moves }: ShownJob): JobListed {
@@ -19,6 +20,21 @@ export function listed({ spec, node, news, checkpoint, options, state, began, si
     ...(news?.unsaved === undefined ? {} : { unsaved: news.unsaved }),
     cannotMove: (news?.obstacles ?? []).map(({ message }) => message),
   };
+}
+
+/** Returns the part of a job that goes into every report. */
+export function reported(job: ShownJob): JobReported {
+  const { id, node, uid, command, state, cpu, memory, used, moves, goingTo } = listed(job);
+  return { id, node, uid, command, state, cpu, memory, used, moves, ...(goingTo === undefined ? {} : { goingTo }) };
+}
+
+/** Returns a job as /hpc and why(1) show it on its home, which is node `self`. */
+export function hpcJob({ spec, node, checkpoint, options: wishes, news, asked }: ShownJob, self: number): HpcJob {
+  const { moves = 0, cpu = 0, memory = 0, used = 0, obstacles = [], holds = [], thinks = '', goingTo, unsaved } = news ?? {};
+  const locked = news?.wishes.locked ?? wishes.locked;
+  const { deputy: pid, uid } = spec;
+  const common = { pid, uid, command: commandOf(spec.args), node, atHome: node === self, moves, locked };
+  return { ...common, goingTo, cpu, memory, used, obstacles, holds, thinks, asked, saved: savedWords(wishes.checkpoint, checkpoint, unsaved) };
 }
 
 /** Returns the program's name, for people. */

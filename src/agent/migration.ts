@@ -11,6 +11,8 @@ import { viewsOf } from '../cluster/balancing/node-view.ts';
 import type { Measures } from '../cluster/entry.ts';
 import type { ClusterMap } from '../cluster/map/nodes.ts';
 import type { MemberTable } from '../cluster/members.ts';
+import type { JobReported } from '../cluster/server-messages/jobs.ts';
+import { reportedJobsMax } from '../cluster/server-messages/report.ts';
 import { type Moves, startMoves } from './balancing/balancing.ts';
 import { parseCallTimes } from './balancing/nfs-waits.ts';
 import type { MachineNow } from './balancing/own.ts';
@@ -24,19 +26,21 @@ import { type FoundJobs, takeAdopted } from './home/found-jobs.ts';
 import { watchLost } from './home/lost.ts';
 import { tellNoJobs } from './home/no-jobs.ts';
 import { idsOfThisBoot } from './home/specification.ts';
-import type { HpcGuest, HpcJob } from './hpc/job-files.ts';
+import type { HpcGuest } from './hpc/job-files.ts';
 import type { MigrationSource } from './hpc-source.ts';
 import type { JobEngine, RootOf, RunningJob } from './job/types.ts';
 import { ownVersions } from './job/versions.ts';
-import { commandOf, listed, savedWords } from './job-listing.ts';
+import { commandOf, hpcJob, listed, reported } from './job-listing.ts';
 import { answer, type Link } from './link/link.ts';
 import type { Sampler } from './machine/sample.ts';
 import type { JobSpec } from './messages/job-spec.ts';
 import { positionsCall } from './messages/jobs.ts';
 import { noWishes } from './messages/luggage.ts';
 import { mfsPlace } from './mfs/server.ts';
+import { homeJob, moveJob } from './server-jobs.ts';
 import { answerServer } from './server-questions.ts';
 import type { AgentState } from './settings/kept-state.ts';
+import { explained } from './tools/why.ts';
 
 /** Time limit for a run of criu, in milliseconds: on a busy old machine, which reads the program over the network. */
 const criuPatience = 300_000;
@@ -55,6 +59,7 @@ export interface MigrationOptions {
   readonly agentVersion: string;
   readonly incarnation: number;
   readonly map: () => ClusterMap;
+  readonly nameOf: (id: number) => string;
   readonly keys: () => readonly [Buffer, ...Buffer[]];
   readonly table: MemberTable;
   readonly state: AgentState;
@@ -69,6 +74,8 @@ export interface MigrationOptions {
   readonly homeLost: 'kill' | 'restart';
   /** Tells the cluster that flags or guests have changed. */
   readonly tell: () => void;
+  /** Sends the server a report soon. */
+  readonly report: () => void;
   readonly refuse: (reason: string, from: string, detail: string) => void;
   readonly log: Log;
 }
@@ -76,6 +83,7 @@ export interface MigrationOptions {
 export interface Migration {
   readonly source: MigrationSource;
   guests(): number;
+  reportedJobs(): readonly JobReported[];
   /** Returns the homes of the jobs that run here. */
   homes(): ReadonlySet<number>;
   close(): Promise<void>;
@@ -198,6 +206,11 @@ async function start(options: MigrationOptions): Promise<Migration> {
   answerServer({
     ...{ link, log, checkpoint: checkpoints.make, back: checkpoints.back, adopt: checkpoints.adopt, signal: deputies.signal },
     list: () => started.homeJobs().map(listed),
+    move: (id, node) => moveJob(started, id, node).finally(options.report),
+    why(id) {
+      const job = hpcJob(homeJob(started, id), self.id);
+      return explained(job, job.atHome ? state.get().flags : table.members.get(job.node)?.facts?.flags, options.nameOf);
+    },
   });
   const homes = () => new Set([...started.jobs.values()].map(({ job }) => job.spec.home));
   const stopWatching = watchLost({ self: self.id, table, deputies, homes, homeLost: checkpoints.homeLost, link, now, log });
@@ -206,6 +219,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
   return {
     source: sourceOf(self.id, started, deputies),
     guests: () => started.guests(),
+    reportedJobs: () => started.homeJobs().slice(0, reportedJobsMax).map(reported),
     homes,
     async close() {
       stopWatching();
@@ -253,14 +267,7 @@ function sourceOf(self: number, moves: Moves, deputies: Deputies): MigrationSour
   return {
     bring: () => moves.bring(),
     abroad: () => moves.abroad(),
-    jobs: () =>
-      moves.homeJobs().map(({ spec, node, checkpoint, options: wishes, news, asked }): HpcJob => {
-        const { moves: moved = 0, cpu = 0, memory = 0, used = 0, obstacles = [], holds = [], thinks = '', goingTo, unsaved } = news ?? {};
-        const locked = news?.wishes.locked ?? wishes.locked;
-        const { deputy: pid, uid } = spec;
-        const common = { pid, uid, command: commandOf(spec.args), node, atHome: node === self, moves: moved, locked };
-        return { ...common, goingTo, cpu, memory, used, obstacles, holds, thinks, asked, saved: savedWords(wishes.checkpoint, checkpoint, unsaved) };
-      }),
+    jobs: () => moves.homeJobs().map((job) => hpcJob(job, self)),
     guests: () =>
       [...moves.jobs.values()]
         .filter(({ job }) => job.spec.home !== self)

@@ -4,12 +4,14 @@ import { lookup } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { parseIpv4 } from '../base/addresses.ts';
 import { FarmError, sentence } from '../base/errors.ts';
+import { run } from '../base/processes.ts';
 import { noFlags } from '../cluster/entry.ts';
 import { kernelMounts, startRoots } from './criu/root.ts';
 import { isGivenUp } from './home/lost.ts';
 import { startLink } from './link/tls-link.ts';
 import { mfsPlace, startMfs } from './mfs/server.ts';
 import { type Migration, type MigrationOptions, startMigration } from './migration.ts';
+import { answerPower } from './server-questions.ts';
 
 export interface PeersOptions extends Omit<MigrationOptions, 'link' | 'rootOf' | 'image'> {
   /** Path of this program's file. */
@@ -32,6 +34,7 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
     () => undefined, // then the server cannot ask anything of this node
   );
   const link = await startLink({ self, map, keys, refuse, log, server: () => server });
+  answerPower(link, (program) => run(program, []), log);
   let migration: Migration | undefined;
   const members = () =>
     [...map().addresses.keys()].map((id) => {

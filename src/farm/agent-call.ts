@@ -11,19 +11,20 @@ import { readAnswer } from '../agent/messages/envelope.ts';
 import { FarmError, sentence } from '../base/errors.ts';
 import { linkKey } from '../cluster/key.ts';
 import { type JobQuestion, jobPurpose } from '../cluster/server-messages/jobs.ts';
+import { type PowerQuestion, powerPurpose } from '../cluster/server-messages/power.ts';
 import type { Node } from './config/farm.ts';
 
 /** Time limit for a connection and its handshake, in milliseconds: old machines take a second under load. */
 const connectPatience = 10_000;
 
 /**
- * Returns the agent's answer to a question about jobs. `key`: the key that nodes have; `patience`: milliseconds that the answer may take. Throws what the agent
+ * Returns the agent's answer to a question. `key`: the key that nodes have; `patience`: milliseconds that the answer may take. Throws what the agent
  * throws, and `FarmError` `link.down`, `link.cut`.
  */
 export async function askAgent(
   node: Pick<Node, 'id' | 'name' | 'address' | 'network'>,
   key: Buffer,
-  question: JobQuestion,
+  question: JobQuestion | PowerQuestion,
   patience: number,
   port = defaultLinkPort,
 ): Promise<unknown> {
@@ -39,7 +40,7 @@ export async function askAgent(
       throw new FarmError('link.down', `the agent of ${node.name} cannot be reached: ${why}`, 'farm status shows whether it is up', error);
     });
     socket.on('error', () => {}); // the reader gets the error
-    socket.write(encodeFrame({ purpose: jobPurpose, header: question }));
+    socket.write(encodeFrame({ purpose: question.ask === 'power' ? powerPurpose : jobPurpose, header: question }));
     await opened(socket, node.id, connectPatience);
     const answer = readAnswer(
       await firstFrame(socket, patience).catch((error: unknown) => {

@@ -1,6 +1,7 @@
 // Switches many nodes at once, each in the way that farm.yaml says, and reports the outcome for each.
 import type { Mac } from '../base/addresses.ts';
 import { inParallel } from '../base/in-parallel.ts';
+import type { PowerQuestion } from '../cluster/server-messages/power.ts';
 import type { Node } from '../farm/config/farm.ts';
 import { orderByIpmi } from './ipmi.ts';
 import { failedBy, type PowerOrder, type PowerOutcome } from './order.ts';
@@ -9,7 +10,7 @@ import { wake } from './wake.ts';
 
 export interface PowerResult {
   readonly node: string;
-  readonly by: Node['profile']['power']['kind'];
+  readonly by: Node['profile']['power']['kind'] | 'agent';
   readonly outcome: PowerOutcome;
 }
 
@@ -17,16 +18,37 @@ export interface PowerResult {
 export interface Seen {
   readonly cards: readonly Mac[];
   readonly reports: boolean;
+  /** Has the node's agent run the program. Throws if the agent does not answer. */
+  readonly tellAgent: (program: PowerQuestion['program']) => Promise<unknown>;
 }
 
 /** Number of nodes that are switched at once: ipmitool is a process for each, and a rack that starts in one instant trips its fuse. */
 const atOnce = 32;
 
-export function orderPower(nodes: readonly Node[], order: PowerOrder, directory: string, seen: (node: Node) => Seen): Promise<readonly PowerResult[]> {
+export function orderPower(
+  nodes: readonly Node[],
+  order: PowerOrder | 'restart',
+  directory: string,
+  seen: (node: Node) => Seen,
+): Promise<readonly PowerResult[]> {
   return inParallel(nodes, atOnce, async (node) => {
     const { power } = node.profile;
-    return { node: node.name, by: power.kind, outcome: await outcomeFor(node, order, directory, seen(node)) };
+    const known = seen(node);
+    if (order === 'restart' || (order === 'shutdown' && power.kind === 'wol' && known.reports)) {
+      return { node: node.name, by: 'agent', outcome: await orderByAgent(node, order, known) };
+    }
+    return { node: node.name, by: power.kind, outcome: await outcomeFor(node, order, directory, known) };
   });
+}
+
+async function orderByAgent({ name }: Node, order: 'restart' | 'shutdown', { reports, tellAgent }: Seen): Promise<PowerOutcome> {
+  if (!reports) return { kind: 'failed', reason: 'its agent does not report', remedy: `if it is off: farm power on ${name}` };
+  try {
+    await tellAgent(order === 'restart' ? 'reboot' : 'poweroff');
+    return { kind: 'told', detail: order === 'restart' ? 'it restarts' : 'it shuts down' };
+  } catch (error) {
+    return failedBy(error);
+  }
 }
 
 async function outcomeFor(node: Node, order: PowerOrder, directory: string, seen: Seen): Promise<PowerOutcome> {
@@ -50,7 +72,8 @@ async function orderByWake(node: Node, order: PowerOrder, { cards, reports }: Se
     return reports ? { kind: 'state', state: 'on', detail: 'its agent reports' } : { kind: 'state', state: 'unknown', detail: 'its agent does not report' };
   }
   if (order !== 'on') {
-    const remedy = `shut it down from within, farm ssh ${node.name} -- ${order === 'cycle' ? 'reboot' : 'poweroff'}, or give it \`power: ipmi\` or \`redfish\` in farm.yaml`;
+    const orderly = order === 'cycle' ? `restart ${node.name}` : `off ${node.name} --soft`;
+    const remedy = `while its agent reports: farm power ${orderly}; or give it \`power: ipmi\` or \`redfish\` in farm.yaml`;
     return { kind: 'failed', reason: 'Wake-on-LAN can only switch on', remedy };
   }
   if (cards.length === 0) return { kind: 'failed', reason: 'the MAC address of its card is not known', remedy: `farm node set ${node.name} mac=MAC` };

@@ -51,6 +51,8 @@ beforeEach(async () => {
       return Promise.reject(new FarmError('checkpoint.none', 'there is none'));
     },
     adopt: (id) => Promise.resolve(void asked.push(['adopt', id])),
+    move: (_id, to) => Promise.resolve(to),
+    why: () => [],
     signal: (id, signal) => void asked.push(['signal', id, signal]),
     log: () => {},
   });

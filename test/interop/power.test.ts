@@ -65,7 +65,7 @@ it('wakes every card of a node', () => {
 it('says what Wake-on-LAN cannot do, and does the rest', () => {
   const { stdout, stderr, status } = power('cycle', 'all');
   expect(stdout).toBe('n2  ipmi  told  Chassis Power is off\n');
-  expect(stderr).toContain('n1: Wake-on-LAN can only switch on\n  shut it down from within, farm ssh n1 -- reboot');
+  expect(stderr).toContain('n1: Wake-on-LAN can only switch on\n  while its agent reports: farm power restart n1');
   expect(status).toBe(1);
   expect(tool.calls().map((args) => args.at(-1))).toEqual(['status', 'on']); // it was off
 });

@@ -12,6 +12,6 @@ it('a magic packet is six bytes ff and the address of the card sixteen times', (
 it('an order to a node without a known card names the command that sets it', async () => {
   const networks = 'networks: { main: { interface: eth1, address: 10.11.0.1/24 } }';
   const { nodes } = parseFarm(`name: lab\n${networks}\nnodes:\n  n1: { id: 1, client_id: "text:n1", ip: 10.11.0.10 }\n`, '/f');
-  const [result] = await orderPower(nodes, 'on', '/f', () => ({ cards: [], reports: false }));
+  const [result] = await orderPower(nodes, 'on', '/f', () => ({ cards: [], reports: false, tellAgent: () => Promise.resolve() }));
   expect(result?.outcome).toMatchObject({ kind: 'failed', remedy: 'farm node set n1 mac=MAC' });
 });

@@ -6,7 +6,7 @@ import type { AgentReport } from '../../cluster/server-messages/report.ts';
 import { uptime } from '../machine/sample.ts';
 
 /** The parts of a report that only the agent knows. */
-export type OwnPart = Pick<AgentReport, 'name' | 'id' | 'stage' | 'system' | 'failedUnits' | 'takesJobs' | 'cpus' | 'version'>;
+export type OwnPart = Pick<AgentReport, 'name' | 'id' | 'stage' | 'system' | 'failedUnits' | 'takesJobs' | 'people' | 'jobs' | 'cpus' | 'version'>;
 
 /** Returns a function that composes the next report. Each report goes on with the members that the last one had no room for. */
 export function reportComposer(now: () => number): (own: OwnPart, measures: Measures | undefined, table: MemberTable) => AgentReport {

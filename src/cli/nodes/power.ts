@@ -2,9 +2,11 @@
 import { Argument, Command } from 'commander';
 import { mac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
+import { askAgent } from '../../farm/agent-call.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { cardsOf } from '../../farm/config/farm.ts';
-import type { PowerOrder } from '../../power/order.ts';
+import { readKey } from '../../farm/edit/key-file.ts';
+import { nodesKey } from '../../farm/published/values.ts';
 import { orderPower, type PowerResult } from '../../power/power.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { chosenNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
@@ -16,23 +18,30 @@ interface PowerOptions extends ExcludeOption {
   readonly json?: boolean;
 }
 
-const orders = ['on', 'off', 'cycle', 'status'] as const;
+const orders = ['on', 'off', 'cycle', 'restart', 'status'] as const;
+
+/** Milliseconds that an agent has for its answer. */
+const agentPatience = 30_000;
 
 export function powerCommand(): Command {
   return withExclude(new Command('power').description('switch nodes on and off: Wake-on-LAN, IPMI or Redfish, as `power` of farm.yaml says'))
-    .addArgument(new Argument('<order>', 'what to do').choices(orders))
+    .addArgument(new Argument('<order>', 'what to do; restart asks the operating system').choices(orders))
     .argument('<nodes...>', nodesArgument)
     .option('--soft', 'with off: ask the operating system to shut down')
     .option('--json', 'for programs')
     .action(async (word: (typeof orders)[number], sets: string[], options: PowerOptions, command: Command) => {
       if (options.soft === true && word !== 'off') throw new FarmError('usage', '--soft is for off only', 'farm power off NODES --soft');
-      const order: PowerOrder = options.soft === true ? 'shutdown' : word;
+      const order = options.soft === true ? 'shutdown' : word;
       const directory = farmDirectory(command);
       const nodes = chosenNodes(options, sets)(loadFarm(directory));
       const status = new Map((await fetchStatus(directory)).nodes.map((node) => [node.name, node]));
       const results = await orderPower(nodes, order, directory, (node) => {
         const { mac: last, stage } = status.get(node.name) ?? {};
-        return { cards: node.mac === undefined && last !== undefined ? [mac(last)] : cardsOf(node), reports: stage === 'agent' || stage === 'up' };
+        return {
+          cards: node.mac === undefined && last !== undefined ? [mac(last)] : cardsOf(node),
+          reports: stage === 'agent' || stage === 'up',
+          tellAgent: (program) => askAgent(node, nodesKey(readKey(directory)), { ask: 'power', program }, agentPatience),
+        };
       });
       if (options.json === true) console.log(JSON.stringify(results, undefined, 2));
       else tell(results);

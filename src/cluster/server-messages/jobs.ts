@@ -19,6 +19,10 @@ export type JobQuestion =
   | { readonly ask: 'restart'; readonly job: JobId; readonly node?: number | undefined }
   /** Restores a job whose home is lost; the node that is asked becomes its home. */
   | { readonly ask: 'restore'; readonly job: JobId }
+  /** Moves a job to a node; the answer comes when it is there. */
+  | { readonly ask: 'move'; readonly job: JobId; readonly node: number }
+  /** Asks what keeps a job where it is. */
+  | { readonly ask: 'why'; readonly job: JobId }
   | { readonly ask: 'kill'; readonly job: JobId; readonly signal: string };
 
 /** Throws `WireError` `shape`, and `FarmError` `link.refused` for a question of another version. */
@@ -30,7 +34,10 @@ export function readJobQuestion(value: unknown): JobQuestion {
       return { ask, from: whole(from, 'from') };
     case 'checkpoint':
     case 'restore':
+    case 'why':
       return { ask, job: readJobId(from) };
+    case 'move':
+      return { ask, job: readJobId(from), node: readNodeId(from, 'node') };
     case 'restart':
       return { ask, job: readJobId(from), node: perhaps(from, 'node', readNodeId) };
     case 'kill':
@@ -59,9 +66,14 @@ export function readMade(value: unknown): Made {
   return { number: whole(from, 'number', 1), at: whole(from, 'at'), bytes: whole(from, 'bytes'), node: readNodeId(from, 'node') };
 }
 
-/** Reads the answer to `restart`: the node on which the job runs now. */
+/** Reads the answer to `restart` and `move`: the node on which the job runs now. */
 export function readWhere(value: unknown): number {
   return readNodeId(fields(value, 'an answer'), 'node');
+}
+
+/** Reads the answer to `why`: the lines that why(1) prints. */
+export function readWhy(value: unknown): readonly string[] {
+  return texts(fields(value, 'an answer'), 'lines', 3 * reasonsMax);
 }
 
 const states = ['starting', 'running', 'stopped'] as const;
@@ -144,5 +156,23 @@ export function readListed(value: unknown): JobListed {
     ...{ moves: whole(from, 'moves'), locked: flag(from, 'locked'), began: whole(from, 'began'), since: whole(from, 'since') },
     cannotMove: texts(from, 'cannotMove', reasonsMax),
     ...present(optional),
+  };
+}
+
+/** The part of a job that its home tells in every report. */
+export type JobReported = Pick<JobListed, 'id' | 'node' | 'uid' | 'command' | 'state' | 'cpu' | 'memory' | 'used' | 'moves' | 'goingTo'>;
+
+export function readReported(value: unknown): JobReported {
+  const from = fields(value, 'a job');
+  return {
+    ...{ id: readJobId(from, 'id'), node: readNodeId(from, 'node'), uid: whole(from, 'uid'), command: text(from, 'command', 64) },
+    ...{
+      state: readJobState(from, 'state'),
+      cpu: amount(from, 'cpu'),
+      memory: amount(from, 'memory'),
+      used: amount(from, 'used'),
+      moves: whole(from, 'moves'),
+    },
+    ...present({ goingTo: perhaps(from, 'goingTo', readNodeId) }),
   };
 }

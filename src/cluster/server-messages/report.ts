@@ -1,9 +1,10 @@
 // The report of a node's agent to the server: JSON in the body of POST /agent/report.
-import { amount, type Fields, fields, flag, list, oneOf, perhaps, present, whole, word } from '../../base/fields.ts';
+import { amount, type Fields, fields, flag, list, oneOf, perhaps, present, whole, wholes, word } from '../../base/fields.ts';
 import type { Facts } from '../entry.ts';
 import { nodeIdMax } from '../map/map.ts';
 import { type MemberState, memberStates } from '../members.ts';
 import { cpusMax, readFacts, versionForm } from './facts.ts';
+import { type JobReported, readReported } from './jobs.ts';
 
 /** The resource on the farm's HTTP server that takes reports. */
 export const reportPath = '/agent/report';
@@ -22,6 +23,10 @@ export const seenMax = 200;
 
 /** Most failed units that a report names. */
 export const failedUnitsMax = 16;
+
+/** Most people, and most jobs, that a report names. */
+export const peopleMax = 32;
+export const reportedJobsMax = 200;
 
 /** The name of a unit, as systemd.unit(5) has it: nothing that a terminal would take for more than text. */
 export const unitForm: RegExp = /^[\w:.@\\-]{1,255}$/;
@@ -68,6 +73,10 @@ export interface AgentReport {
   readonly failedUnits?: readonly string[];
   /** True once the agent has started all that jobs need. Older agents do not tell it. */
   readonly takesJobs?: boolean;
+  /** User ids of the people who are logged in. Older agents tell neither these nor their jobs. */
+  readonly people?: readonly number[];
+  /** The first jobs whose home this node is. */
+  readonly jobs?: readonly JobReported[];
   /** Seconds since the kernel started. */
   readonly uptime: number;
   /** The other nodes of the map: how many are in each state. */
@@ -102,6 +111,8 @@ export function readReport(value: unknown): AgentReport {
     seen: list(from, 'seen', seenMax, readSeen),
     version: word(from, 'version', versionForm),
     ...present({ failedUnits: perhaps(from, 'failedUnits', readUnits), takesJobs: perhaps(from, 'takesJobs', flag) }),
+    ...present({ people: perhaps(from, 'people', (all, name) => wholes(all, name, peopleMax, 0, 2 ** 32)) }),
+    ...present({ jobs: perhaps(from, 'jobs', (all, name) => list(all, name, reportedJobsMax, readReported)) }),
   };
 }
 
