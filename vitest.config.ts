@@ -4,7 +4,7 @@ import { defineConfig } from 'vitest/config';
 const setupFiles = ['test/support/bounded-processes.ts'];
 const machines = { setupFiles, testTimeout: 600_000, hookTimeout: 900_000 };
 /** Boot tests whose machines keep two processors busy. The others mostly have one machine, and run two at a time. */
-const clusters = ['test/machines/{cluster,farm,nodes,rival,shared,ways}.test.ts'];
+const clusters = ['test/machines/{cluster,farm,nodes,page,rival,shared,ways}.test.ts'];
 
 export default defineConfig({
   test: {

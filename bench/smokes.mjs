@@ -13,6 +13,7 @@ const benchmarks = [
   'http/run.mjs',
   'registry/run.mjs',
   'tree/run.mjs',
+  'page/run.mjs',
   'cluster/run.mjs',
   'run.mjs nfs-rpc',
   'run.mjs disk-tree',

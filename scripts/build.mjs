@@ -44,6 +44,18 @@ await build({
 });
 copyFileSync(join(top, 'src/agent/tools/mosrun'), join(top, 'dist/agent/mosrun'));
 
+// The files that browsers load, also those of some years ago.
+const page = await build({
+  ...{ bundle: true, format: 'esm', target: ['chrome111', 'firefox115', 'safari16.4'], minify: true, logLevel: 'warning', metafile: true },
+  ...{ absWorkingDir: join(top, 'src/page/browser'), outdir: join(top, 'dist/page/files'), loader: { '.html': 'copy', '.svg': 'copy' } },
+  entryPoints: [
+    { in: 'main.tsx', out: 'page' },
+    { in: 'page.css', out: 'page' },
+    { in: 'index.html', out: 'index' },
+    { in: 'icon.svg', out: 'icon' },
+  ],
+});
+
 // Bundles the command and the programs that it starts, in place of their single files: Node.js takes a quarter of a second to find and read 500 files,
 // for every Tab. The bundles stay one folder below dist/, as the sources are below src/: src/cli/package.ts finds the package's own files from there.
 const cli = await build({
@@ -58,7 +70,7 @@ const cli = await build({
   banner: { js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);" },
   metafile: true,
 });
-const copied = Object.values(cli.metafile.outputs).flatMap(({ inputs }) =>
+const copied = Object.values({ ...cli.metafile.outputs, ...page.metafile.outputs }).flatMap(({ inputs }) =>
   Object.entries(inputs).flatMap(([file, { bytesInOutput }]) => (bytesInOutput > 0 ? [file] : [])),
 );
 writeFileSync(join(top, 'dist/licences.txt'), noticesOf(copied));

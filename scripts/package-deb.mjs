@@ -31,8 +31,8 @@ const farmDirectory = '/srv/farm';
 /** This version of Node.js is in Debian 13 and later; Debian 12 has 18. */
 const depends = ['nodejs (>= 20.19)', 'iproute2'];
 const essential = ['perl-base', 'util-linux', 'iproute2'];
-const recommends = [...bootPackages.filter((name) => !essential.includes(name)), 'openssh-client'];
-const suggests = ['ipmitool', 'nginx-light | nginx', 'busybox-static', 'uidmap'];
+const recommends = [...bootPackages.filter((name) => !essential.includes(name)), 'openssh-client', 'openssl'];
+const suggests = ['ipmitool', 'pamtester', 'nginx-light | nginx', 'busybox-static', 'uidmap'];
 
 const { values } = parseArgs({ options: { out: { type: 'string', default: join(top, '.farm') } } });
 const { version, description, license } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));

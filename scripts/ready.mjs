@@ -73,6 +73,9 @@ export const interopPackages = [
   'zstd',
 ];
 
+/** The browser of the page's tests and benchmark, and the programs that check passwords and make certificates for the page. */
+export const pagePackages = ['chromium', 'fonts-dejavu-core', 'iproute2', 'openssl', 'pamtester'];
+
 /** The checkers of scripts/programs.mjs. */
 export const checkPackages = ['perl-base', 'shellcheck'];
 

@@ -5,16 +5,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { imageSmokes, smokes } from '../bench/smokes.mjs';
-import { benchPackages, bootPackages, checkPackages, interopPackages, ready, releasedPackages, top } from './ready.mjs';
+import { benchPackages, bootPackages, checkPackages, interopPackages, pagePackages, ready, releasedPackages, top } from './ready.mjs';
 import { note, readTimes, timesTable } from './test-times.mjs';
 
 /** The parts that can be asked for by name, with the Debian packages that each needs. */
 const parts = {
   unit: [],
   released: releasedPackages,
-  bench: benchPackages,
-  interop: interopPackages,
-  boot: [...bootPackages, ...benchPackages, 'isc-dhcp-relay'],
+  bench: [...benchPackages, ...pagePackages],
+  interop: [...interopPackages, ...pagePackages],
+  boot: [...bootPackages, ...benchPackages, ...pagePackages, 'isc-dhcp-relay'],
 };
 
 const named = process.argv.slice(2).filter((word) => !word.startsWith('-'));
@@ -48,6 +48,7 @@ await sideBySide('checks', [
   { name: 'biome', words: ['npx', '--no-install', 'biome', 'check', '--error-on-warnings'] },
   { name: 'tsc', words: ['npx', '--no-install', 'tsc', '--noEmit'] },
   { name: 'tsc, programs', words: ['npx', '--no-install', 'tsc', '-p', 'tsconfig.programs.json'] },
+  { name: 'tsc, browser', words: ['npx', '--no-install', 'tsc', '-p', 'src/page/browser'] },
   { name: 'knip', words: ['npx', '--no-install', 'knip'] },
   { name: 'scripts/programs.mjs', words: ['node', 'scripts/programs.mjs'] },
 ]);

@@ -111,7 +111,7 @@ async function backUpMoment(terms: BackupTerms, earlier: readonly Snapshot[], fi
   const state = stateDirectory(directory);
   const own = backupDirectory(directory);
   const excluded = [
-    ...['control.sock', 'nfs-*.sock', 'nfs-*.done', 'private/*/journal', 'private/.wiped-*'].map((path) => join(state, path)),
+    ...['control.sock', 'page.sock', 'page-tokens', 'nfs-*.sock', 'nfs-*.done', 'private/*/journal', 'private/.wiped-*'].map((path) => join(state, path)),
     ...['cache', 'lock', 'holder', 'last'].map((name) => join(own, name)),
   ];
   rmSync(held, { recursive: true, force: true });

@@ -23,15 +23,19 @@ export function openLog(format: LogFormat, out: NodeJS.WritableStream = process.
   }
   const order: readonly Level[] = ['debug', 'info', 'warn', 'error'];
   return (level, event, fields) => {
-    if (order.indexOf(level) < order.indexOf(least)) return;
-    const mark = level === 'info' || level === 'debug' ? '' : `${level.toUpperCase()} `;
-    const time = new Date().toTimeString().slice(0, 8);
-    const text = Object.entries(fields ?? {})
-      .filter(([, value]) => value !== undefined)
-      .map(([key, value]) => `${key}=${printable(value)}`)
-      .join(' ');
-    out.write(`${time} ${mark}${event.padEnd(16)} ${text}`.trimEnd().concat('\n'));
+    if (order.indexOf(level) >= order.indexOf(least)) out.write(prettyLine(Date.now(), level, event, fields));
   };
+}
+
+/** Returns the line for people of an event at the time `at`, in milliseconds since the epoch. */
+export function prettyLine(at: number, level: Level, event: string, fields: Fields = {}): string {
+  const mark = level === 'info' || level === 'debug' ? '' : `${level.toUpperCase()} `;
+  const time = new Date(at).toTimeString().slice(0, 8);
+  const text = Object.entries(fields)
+    .filter(([, value]) => value !== undefined)
+    .map(([key, value]) => `${key}=${printable(value)}`)
+    .join(' ');
+  return `${time} ${mark}${event.padEnd(16)} ${text}`.trimEnd().concat('\n');
 }
 
 function printable(value: unknown): string {

@@ -11,6 +11,7 @@ const makers: Readonly<Record<string, () => Promise<() => Command>>> = {
   serve: async () => (await import('./server/serve.ts')).serveCommand,
   status: async () => (await import('./nodes/status.ts')).statusCommand,
   top: async () => (await import('./nodes/top.ts')).topCommand,
+  page: async () => (await import('./server/page.ts')).pageCommand,
   log: async () => (await import('./server/log.ts')).logCommand,
   ctl: async () => (await import('./nodes/ctl.ts')).ctlCommand,
   job: async () => (await import('./nodes/job.ts')).jobCommand,

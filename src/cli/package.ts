@@ -11,6 +11,7 @@ const top = fileURLToPath(new URL('../..', import.meta.url));
 export const builtinOverlay: string = join(top, 'templates', 'root');
 export const commandPath: string = join(top, 'bin', 'farm');
 export const agentDirectory: string = join(top, 'dist', 'agent');
+export const pageDirectory: string = join(top, 'dist', 'page', 'files');
 export const outlinesFile: string = join(top, 'dist', 'cli', 'outlines.json');
 
 /** Returns how to call this program from the working directory: `farm` if it is installed, or its path. */

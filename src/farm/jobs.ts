@@ -18,7 +18,7 @@ export const jobsPath = '/jobs';
 
 /** Number of nodes that are asked at once. */
 const atOnce = 32;
-const listPatience = 10_000;
+export const listPatience = 10_000;
 /** Time limit in milliseconds for a checkpoint of much memory, or for a job that is restored on an old machine. */
 export const actPatience = 180_000;
 /** Signals of somebody who wants a job to be over. If the job does not run, they remove its checkpoints. */

@@ -1,4 +1,4 @@
-// Routes HTTP requests: boot files for machines, reports of nodes, and questions of commands by the control socket.
+// Routes HTTP requests: boot files for machines, reports of nodes, the page, and questions of commands by the control socket.
 
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Ipv4 } from '../base/addresses.ts';
@@ -12,7 +12,6 @@ import { reportPath } from '../cluster/server-messages/report.ts';
 import { nameShape } from './config/farm.ts';
 import { ctlPath, onCtl } from './ctl.ts';
 import type { HandOut } from './handed-out.ts';
-import type { ImageWatch } from './image-watch.ts';
 import type { Images } from './images/images.ts';
 import { type JobsOptions, jobsPath, onJobs } from './jobs.ts';
 import { actionsPath } from './machines/action-orders.ts';
@@ -20,6 +19,7 @@ import { type BootActions, parseActionCommand } from './machines/action-store.ts
 import type { Sightings } from './machines/sightings.ts';
 import type { FarmStatus } from './machines/status.ts';
 import { nodeFile } from './node-files.ts';
+import type { Page } from './page-parts.ts';
 import type { LiveFarm } from './published/live.ts';
 import { holdPath } from './roots/held-moment.ts';
 import { wipePath } from './roots/private-directories.ts';
@@ -27,7 +27,8 @@ import { wipePath } from './roots/private-directories.ts';
 export interface RouteParts {
   readonly live: LiveFarm;
   readonly images: Images;
-  readonly imageWatch: Pick<ImageWatch, 'faults'>;
+  readonly status: () => FarmStatus;
+  readonly page: Page;
   readonly actions: BootActions;
   readonly sightings: Sightings;
   readonly handOut: HandOut;
@@ -47,12 +48,7 @@ export function isRoutine(path: string): boolean {
   return path === reportPath || path === resultsPath || path === stagePath;
 }
 
-export function farmRoutes({ live, images, imageWatch, actions, sightings, handOut, clock, wipe, hold, jobs }: RouteParts): HttpRoutes {
-  const status = (): FarmStatus => {
-    const { damaged, misplaced } = imageWatch.faults;
-    return { ...sightings.status(), faults: [...live.faults, ...misplaced], damagedImages: damaged };
-  };
-
+export function farmRoutes({ live, images, status, page, actions, sightings, handOut, clock, wipe, hold, jobs }: RouteParts): HttpRoutes {
   const byName = (request: HttpRequest): HttpAnswer | undefined => {
     if (request.path === '/status') return { kind: 'json', value: status() };
     return request.path === '/healthz' ? { kind: 'text', text: 'ok\n' } : undefined;
@@ -100,6 +96,7 @@ export function farmRoutes({ live, images, imageWatch, actions, sightings, handO
     const named = byName(request);
     if (named !== undefined) return named;
     if (client === undefined) return ordered(request);
+    if (page.has(path)) return page.answer(request);
     return isRoutine(path) ? told(request, client) : file(path.slice(1), client);
   };
 }

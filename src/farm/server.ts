@@ -19,7 +19,7 @@ import { askAgent } from './agent-call.ts';
 import { aside } from './aside.ts';
 import { bootFiles } from './boot-files.ts';
 import { type CardWatch, watchCards } from './card-watch.ts';
-import { controlSocket, stateDirectory } from './config/directory.ts';
+import { controlSocket, pageSocket, stateDirectory } from './config/directory.ts';
 import type { Network, Node } from './config/farm.ts';
 import { networkPool } from './config/places.ts';
 import { firstSharedOwner } from './config/shared.ts';
@@ -30,12 +30,15 @@ import type { JobsOptions } from './jobs.ts';
 import { BootActions } from './machines/action-store.ts';
 import { Registrar } from './machines/register.ts';
 import { Sightings } from './machines/sightings.ts';
+import type { FarmStatus } from './machines/status.ts';
 import { holdTrees, NfsProcesses } from './nfs-processes.ts';
+import { makeOwnCertificate } from './own-certificate.ts';
+import type { Page, PageParts } from './page-parts.ts';
 import { bootPlan, dhcpQuestions } from './planning.ts';
 import { LiveFarm, type Published } from './published/live.ts';
 import { nodesKey } from './published/values.ts';
 import { removePrivate } from './roots/private-directories.ts';
-import { farmRoutes } from './routes.ts';
+import { farmRoutes, isRoutine } from './routes.ts';
 import { type ServiceName, type Shared, serviceNames, startBehindProxy, starters } from './services.ts';
 
 export interface FarmServerOptions {
@@ -48,6 +51,7 @@ export interface FarmServerOptions {
   readonly scriptTemplate: { readonly text: string; readonly origin: string };
   /** Arguments that are added to the kernel command line of all nodes. */
   readonly kernelArgs: readonly string[];
+  readonly openPage: (parts: PageParts) => Page;
   readonly log: Log;
   readonly clock: Clock;
 }
@@ -98,6 +102,7 @@ class FarmServer implements Service {
   private readonly tied = new Map<string, { readonly network: Network; service: Service | undefined }>();
   private cards: CardWatch | undefined;
   private readonly imageWatch: ImageWatch;
+  private readonly page: Page;
 
   constructor(options: FarmServerOptions, control: Service) {
     const { directory, log, clock } = options;
@@ -123,7 +128,10 @@ class FarmServer implements Service {
     const files = bootFiles(live, (node, action) => this.plan(node, action), options.scriptTemplate);
     const handed = handOut({ files, actions, sightings, live, clock });
     const orders = { wipe: (node: string) => this.wipe(node), hold: () => holdTrees(directory, this.nfs), jobs: this.jobs() };
-    this.routes = farmRoutes({ live, images: this.images, imageWatch: this.imageWatch, actions, sightings, handOut: handed, clock, ...orders });
+    const status = () => this.status();
+    const page = options.openPage({ live, status, reportOf: (node) => sightings.reportOf(node), ask: orders.jobs.ask });
+    this.page = page;
+    this.routes = farmRoutes({ live, images: this.images, status, page, actions, sightings, handOut: handed, clock, ...orders });
     this.shared = {
       live,
       questions: dhcpQuestions(
@@ -135,6 +143,7 @@ class FarmServer implements Service {
       leases: this.leases,
       observe: (exchange) => this.observe(exchange),
       routes: this.routes,
+      isRoutine: (path) => isRoutine(path) || page.has(path),
       handOut: handed,
       nfs: () => this.nfsProcesses(),
       sightings,
@@ -155,6 +164,7 @@ class FarmServer implements Service {
     const { behindProxy } = this.options;
     const wanted = ([...serviceNames, 'ndp'] as const).filter((name) => this.options.only.includes(name === 'ndp' ? 'dhcp' : name));
     const each = behindProxy === undefined ? wanted : wanted.filter((name) => name !== 'http');
+    if (wanted.includes('http')) await this.startPage();
     for (const network of live.published.farm.networks) {
       if (network.link.kind !== 'direct') continue;
       for (const name of each) {
@@ -169,6 +179,19 @@ class FarmServer implements Service {
     live.watch();
     live.onPublish((published) => void this.prepareLeases(published));
     await imagesChecked;
+  }
+
+  /** Makes the certificate for HTTPS, and serves the page on a local socket of its own: the control socket takes orders without a login. */
+  private async startPage(): Promise<void> {
+    const { directory, log, clock } = this.options;
+    await makeOwnCertificate(this.live.published.farm, clock.now());
+    const routes: HttpRoutes = async (request) => (this.page.has(request.path) ? this.page.answer(request) : undefined);
+    this.services.push(await startHttpServer({ socketPath: pageSocket(directory), routes, log, clock }));
+  }
+
+  private status(): FarmStatus {
+    const { damaged, misplaced } = this.imageWatch.faults;
+    return { ...this.sightings.status(), faults: [...this.live.faults, ...misplaced], damagedImages: damaged };
   }
 
   /** Releases the locks of a node that boots: the node has forgotten them. */
@@ -261,6 +284,7 @@ class FarmServer implements Service {
 
   async close(): Promise<void> {
     this.live.close();
+    this.page.close();
     this.imageWatch.close();
     await this.cards?.close();
     const tied = [...this.tied.values()].map(({ service }) => service?.close());

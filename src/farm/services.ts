@@ -22,7 +22,6 @@ import type { Sightings } from './machines/sightings.ts';
 import type { NfsProcesses } from './nfs-processes.ts';
 import { hearsDhcp, type LiveFarm } from './published/live.ts';
 import { ntpServers } from './published/values.ts';
-import { isRoutine } from './routes.ts';
 
 export const serviceNames = ['dhcp', 'tftp', 'http', 'nfs', 'ntp'] as const;
 export type ServiceName = (typeof serviceNames)[number];
@@ -34,6 +33,8 @@ export interface Shared {
   readonly leases: LeaseStore;
   readonly observe: (exchange: DhcpExchange) => void;
   readonly routes: HttpRoutes;
+  /** Returns true for paths whose requests are logged as details only. */
+  readonly isRoutine: (path: string) => boolean;
   readonly handOut: HandOut;
   /** Returns the NFS processes of all networks. The first call starts them. */
   readonly nfs: () => Promise<NfsProcesses>;
@@ -70,7 +71,7 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
       clock,
     });
   },
-  http: async ({ server }, { live, routes, http, log, clock }) => {
+  http: async ({ server }, { live, routes, isRoutine, http, log, clock }) => {
     const { httpPort, tls } = live.published.farm;
     return startHttpServer({
       address: server,
@@ -95,7 +96,7 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
 };
 
 /** Starts HTTP for an nginx in front of the server, on the loopback address only. There the client address that nginx passes on is believed. */
-export async function startBehindProxy(port: number, { live, routes, http, log, clock }: Shared): Promise<Service> {
+export async function startBehindProxy(port: number, { live, routes, isRoutine, http, log, clock }: Shared): Promise<Service> {
   return startHttpServer({
     address: '127.0.0.1' as Ipv4,
     port,

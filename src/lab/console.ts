@@ -16,11 +16,12 @@ interface Terminal extends Readable {
   setRawMode?(raw: boolean): unknown;
 }
 
-function recent(path: string): Buffer {
+/** Returns the last whole lines of a console's log, at most `most` bytes. */
+export function recentOutput(path: string, most: number): Buffer {
   const file = openSync(path, 'r');
   try {
     const { size } = fstatSync(file);
-    const bytes = Buffer.alloc(Math.min(size, recentBytes));
+    const bytes = Buffer.alloc(Math.min(size, most));
     readSync(file, bytes, 0, bytes.length, size - bytes.length);
     return bytes.subarray(bytes.indexOf(0x0a) + 1);
   } finally {
@@ -48,7 +49,7 @@ export async function attachConsole(
   });
   const terminal = stdin.isTTY === true;
   if (terminal) stdout.write(`[${machine}, leave with Ctrl-]]\r\n`);
-  stdout.write(recent(lab.consoleLog(machine)));
+  stdout.write(recentOutput(lab.consoleLog(machine), recentBytes));
   stdin.setRawMode?.(true);
   const left = new Promise<'left'>((resolve) => {
     stdin.on('end', () => resolve('left'));

@@ -45,7 +45,7 @@ export function makeSocketDirectory(directory: string, machines: readonly string
 }
 
 /** Returns the directory with the sockets of the lab in `directory`, or undefined if there is none. */
-function findSocketDirectory(directory: string): string | undefined {
+export function findSocketDirectory(directory: string): string | undefined {
   const near = join(directory, linkName);
   try {
     return lstatSync(near).isSymbolicLink() ? readlinkSync(near) : near;

@@ -21,6 +21,7 @@ const parsers = {
   'lab/qmp.ts': 'an object of unknown fields, or no message',
   'lab/serve-process.ts': 'isReady compares the one field that it takes',
   'lab/supervisor.ts': 'a schema',
+  'page/browser/use-room.ts': 'none: the events are those of the server that the script came from',
   'power/redfish-answer.ts': 'a schema',
 };
 

@@ -1,18 +1,22 @@
-// Writes the answers of HTTP routes, always with Content-Length and never chunked, as UEFI clients need (edk2#9920).
+// Writes the answers of HTTP routes. All but events have a Content-Length and are not chunked, as UEFI clients need (edk2#9920).
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { openBelow } from '../../base/below.ts';
+import { type EventSource, sendEvents } from './events.ts';
 import { type Pieces, pieceBytes } from './pieces.ts';
 import { type Representation, select } from './ranges.ts';
 import type { SendTurns } from './send-turns.ts';
 
-export type HttpAnswer =
+export type HttpAnswer = HttpContent & { readonly headers?: Readonly<Record<string, string>> };
+
+type HttpContent =
   /** The regular file `path` below `directory`, which no symlink in it can leave; 404 if there is none. */
   | { readonly kind: 'file'; readonly directory: string; readonly path: string; readonly type?: string }
   | { readonly kind: 'bytes'; readonly bytes: Buffer; readonly type: string }
   /** Text; its type is by default plain text. */
   | { readonly kind: 'text'; readonly text: string; readonly type?: string; readonly status?: number }
   | { readonly kind: 'json'; readonly value: unknown; readonly status?: number }
+  | { readonly kind: 'events'; readonly source: EventSource }
   /** An error: a status of 400 to 599, and a sentence for the person who reads the client's screen. */
   | { readonly kind: 'error'; readonly status: number; readonly message: string; readonly hint?: string };
 
@@ -48,7 +52,10 @@ const types: Readonly<Record<string, string>> = {
  * client notices. A client that goes away is no error.
  */
 export async function writeAnswer(answer: HttpAnswer, request: IncomingMessage, response: ServerResponse, sending: AnswerSending): Promise<number> {
+  for (const [name, value] of Object.entries(answer.headers ?? {})) response.setHeader(name, value);
   switch (answer.kind) {
+    case 'events':
+      return sendEvents(answer.source, request, response);
     case 'file': {
       const found = await openBelow(answer.directory, answer.path);
       if (found === undefined) return writeAnswer({ kind: 'error', status: 404, message: 'There is no such file' }, request, response, sending);

@@ -1,12 +1,12 @@
 // Handles one HTTP request, from its head to its event in the log.
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import type { Ipv4 } from '../../base/addresses.ts';
 import { fullBudget, spend } from '../../base/budget.ts';
 import type { Clock } from '../../base/clock.ts';
 import { FarmError, sentence, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { type AnswerSending, type HttpAnswer, writeAnswer } from './answers.ts';
-import { originOf } from './forwarded.ts';
+import { originOf, type RequestOrigin } from './forwarded.ts';
 import { isTooSlow } from './pace.ts';
 import type { Pieces } from './pieces.ts';
 import { requestTarget } from './request-target.ts';
@@ -20,6 +20,9 @@ export interface HttpRequest {
   readonly query: URLSearchParams;
   /** Address of the client; undefined for a process of this machine, which asks over the unix socket. */
   readonly client: Ipv4 | undefined;
+  readonly headers: IncomingHttpHeaders;
+  /** True if the client has sent the request by HTTPS, to this server or to its proxy. */
+  readonly isEncrypted: boolean;
   /** Body of a POST; undefined for other methods. */
   readonly body: Buffer | undefined;
 }
@@ -126,7 +129,7 @@ export class HttpExchanges {
       const chosen =
         asker.kind === 'unnamed'
           ? ({ kind: 'error', status: 400, message: 'The proxy did not say who asks' } as const)
-          : await this.choose(exchange, isControl);
+          : await this.choose(exchange, isControl, cameEncrypted(request, asker));
       if (chosen !== undefined) bytes = await writeAnswer(chosen, request, response, sending);
     } catch (error) {
       const stack = error instanceof FarmError || systemCode(error) !== undefined || !(error instanceof Error) ? undefined : error.stack;
@@ -151,7 +154,7 @@ export class HttpExchanges {
   }
 
   /** Chooses the answer. Returns undefined if the client went away before its request was complete. */
-  private async choose(exchange: Exchange, isControl: boolean): Promise<HttpAnswer | undefined> {
+  private async choose(exchange: Exchange, isControl: boolean, isEncrypted: boolean): Promise<HttpAnswer | undefined> {
     const { request, response, client } = exchange;
     const { method } = request;
     const target = requestTarget(request.url ?? '');
@@ -170,7 +173,7 @@ export class HttpExchanges {
         ? { kind: 'error', status: 413, message: `A body may have ${this.limits.body} bytes` }
         : { kind: 'error', status: 408, message: 'The body did not come in time' };
     }
-    const found = await this.options.routes({ method, path: target.path, query: target.query, client, body });
+    const found = await this.options.routes({ method, path: target.path, query: target.query, client, headers: request.headers, isEncrypted, body });
     return found ?? { kind: 'error', status: 404, message: `There is nothing at ${printable(target.path)}` };
   }
 
@@ -190,6 +193,10 @@ export class HttpExchanges {
     this.options.log('info', 'http.upload', { client, file: printable(taken.name), bytes: taken.bytes });
     return { kind: 'text', status: 201, text: `${taken.bytes} bytes are kept\n` };
   }
+}
+
+function cameEncrypted({ headers, socket }: IncomingMessage, asker: RequestOrigin): boolean {
+  return asker.kind === 'forwarded' ? headers['x-forwarded-proto'] === 'https' : 'encrypted' in socket;
 }
 
 /** Reads the body of a POST by events: leaving a `for await` early would close the connection, and the client would not learn why. */

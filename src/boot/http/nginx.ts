@@ -35,6 +35,7 @@ export function nginxConfiguration(values: NginxValues): string {
     'proxy_http_version 1.1;',
     'proxy_set_header Connection "";',
     'proxy_set_header Host $http_host;',
+    'proxy_set_header X-Forwarded-Proto $scheme;',
     'proxy_set_header X-Forwarded-For $remote_addr;', // $proxy_add_x_forwarded_for would add the client's own claims, which must not count
     `proxy_set_header ${proxyHeader} ${quoted(secret)};`,
   ];
@@ -90,6 +91,7 @@ ${indented(8, forward)}
 
     location / {
         proxy_pass http://${id};
+        proxy_read_timeout 300s; # the page waits for a job that moves
 ${indented(8, forward)}
     }
 

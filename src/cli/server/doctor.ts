@@ -4,6 +4,7 @@ import { backupFindings } from '../../backup/last-backup.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
+import { nodeFindings } from '../../farm/explain/doctor-nodes.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
 import { trialOverlay } from '../../farm/published/farm-overlay.ts';
 import { imagesOf } from '../../farm/published/file-owners.ts';
@@ -25,9 +26,10 @@ export function doctorCommand(): Command {
       const farm = loadFarm(directory);
       const trial = trialOverlay(farm, directory, builtinOverlay);
       const { damaged, misplaced } = imageFaults({ directory, names: imagesOf(farm.nodes), overlay: trial.files });
-      const { serving, faults = [...trial.faults, ...misplaced] } = await fetchStatus(directory);
+      const { serving, nodes, faults = [...trial.faults, ...misplaced] } = await fetchStatus(directory);
       const facts = await gatherFacts(farm, serving, process.getuid?.() === 0, faults);
-      const findings = [...diagnose(farm, { ...facts, damagedImages: damaged }), ...backupFindings(directory, Date.now())];
+      const ofNodes = serving ? nodeFindings(nodes, Date.now()) : [];
+      const findings = [...diagnose(farm, { ...facts, damagedImages: damaged }), ...ofNodes, ...backupFindings(directory, Date.now())];
       if (options.json === true) console.log(JSON.stringify(findings, undefined, 2));
       else {
         process.stdout.write(table(findings.map(({ check, state, says }) => [marks[state], check, says])));

@@ -8,6 +8,7 @@ import { loadFarm } from '../../farm/config/config.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { readKey } from '../../farm/edit/key-file.ts';
+import { makeOwnCertificate } from '../../farm/own-certificate.ts';
 import { anybody, firstClosed } from '../closed-directory.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 
@@ -16,9 +17,11 @@ export function nginxCommand(): Command {
     .description('print the configuration with which nginx serves the large files of images and passes the rest on to farm')
     .option('--out <file>', 'write it there, readable by its owner only')
     .option('--backend <port>', 'the port on 127.0.0.1 where farm serves HTTP', numberArgument(1, 65_535), 8080)
-    .action((options: { out?: string; backend: number }, command: Command) => {
+    .action(async (options: { out?: string; backend: number }, command: Command) => {
       const directory = resolve(farmDirectory(command));
-      const text = configuration(loadFarm(directory), directory, options.backend);
+      const farm = loadFarm(directory);
+      await makeOwnCertificate(farm, Date.now());
+      const text = configuration(farm, directory, options.backend);
       if (options.out === undefined) {
         process.stdout.write(text);
         return;

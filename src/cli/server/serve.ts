@@ -7,8 +7,10 @@ import { keepPassed, passedSockets, untakenSockets } from '../../base/network/pa
 import { notifyReady } from '../../base/notify.ts';
 import { startFarmServer } from '../../farm/server.ts';
 import { type ServiceName, serviceNames } from '../../farm/services.ts';
+import { openPage } from '../../page/page.ts';
+import { RecentLog } from '../../page/recent-log.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
-import { builtinOverlay, scriptTemplate } from '../package.ts';
+import { builtinOverlay, commandPath, pageDirectory, scriptTemplate } from '../package.ts';
 import { programFiles } from '../program-files.ts';
 
 interface ServeOptions {
@@ -28,7 +30,8 @@ export function serveCommand(): Command {
     .option('--behind-nginx <port>', 'serve HTTP on this port of 127.0.0.1 for the nginx of: farm nginx', numberArgument(1, 65_535))
     .option('-v, --verbose', 'log more')
     .action(async (options: ServeOptions, command: Command) => {
-      const log = openLog(options.logFormat, process.stdout, options.verbose === true ? 'debug' : 'info');
+      const recentLog = new RecentLog();
+      const log = recentLog.beside(openLog(options.logFormat, process.stdout, options.verbose === true ? 'debug' : 'info'));
       keepPassed(passedSockets(process.env, process.pid));
       // These variables are meant for this process alone; programs that it starts must not see them.
       const { NOTIFY_SOCKET, PATH } = process.env;
@@ -41,6 +44,7 @@ export function serveCommand(): Command {
         programFiles: programFiles(),
         scriptTemplate: scriptTemplate(),
         kernelArgs: options.kernelArgs?.split(/\s+/).filter((arg) => arg !== '') ?? [],
+        openPage: (parts) => openPage(parts, { files: pageDirectory, command: commandPath, recentLog, log, clock: systemClock }),
         log,
         clock: systemClock,
       });

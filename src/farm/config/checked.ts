@@ -1,9 +1,11 @@
 // Checks the data of a farm.yaml, and makes a Farm with all defaults of it, or complaints.
+
 import { resolve } from 'node:path';
 import { networkAddress } from '../../base/addresses.ts';
 import { type Complaint, complaintsOf, inWords } from '../../base/complaints.ts';
 import type { Checked } from '../../base/yaml-file.ts';
 import { accountsOf } from './accounts.ts';
+import { ownCertificate } from './directory.ts';
 import { type Farm, type Network, type Node, type Profile, serverName, type UnknownPolicy } from './farm.ts';
 import { farmPolicyComplaints, linkComplaints, networkComplaints, nodeComplaints, noProfile, overlapComplaints, profileOfPolicy } from './fit.ts';
 import { profileFor, resolveProfiles } from './inherit.ts';
@@ -39,13 +41,15 @@ export function checkedFarm(value: unknown, directory: string, plain: ReadonlyMa
   const nodes = nodesOf(data, plain, networks, profiles, complaints);
   if (complaints.length > 0) return { complaints };
   const { tls, upload } = data;
+  const pemPath = (given: string | undefined): string => (given === undefined ? ownCertificate(directory) : resolve(directory, given));
   return {
     data: {
       directory,
       name: data.name,
       domain: data.domain,
       httpPort: data.http_port,
-      tls: tls === undefined ? undefined : { certificate: resolve(directory, tls.certificate), key: resolve(directory, tls.key), port: tls.port },
+      tls: tls === undefined ? undefined : { certificate: pemPath(tls.certificate), key: pemPath(tls.key), port: tls.port },
+      pageGroup: data.page?.group,
       tftp: { singlePort: data.tftp.single_port, largestBlock: data.tftp.largest_block },
       nfs: { processes: data.nfs.processes },
       upload: upload === undefined ? undefined : { limitBytes: upload.limit },

@@ -83,6 +83,16 @@ export function controlSocket(farm: string): string {
   return join(stateDirectory(farm), 'control.sock');
 }
 
+/** The running server's local socket for the page, to which `farm page open` leads a browser. */
+export function pageSocket(farm: string): string {
+  return join(stateDirectory(farm), 'page.sock');
+}
+
+/** The key and certificate that farm makes if `tls` names none. */
+export function ownCertificate(farm: string): string {
+  return join(stateDirectory(farm), 'tls.pem');
+}
+
 /** The socket on which an NFS process of the running server takes calls that other processes received. */
 export function nfsRelay(farm: string, index: number): string {
   return join(stateDirectory(farm), `nfs-${index}.sock`);

@@ -151,6 +151,8 @@ export interface Farm {
   readonly httpPort: number;
   /** Certificate, key and port of HTTPS; undefined if there is HTTP only. */
   readonly tls: Tls | undefined;
+  /** The group of this server whose members may log in on the page with their passwords; undefined if only tokens log in. */
+  readonly pageGroup: string | undefined;
   /** Settings of TFTP. `largestBlock` in bytes; undefined for blocks that fit a frame of the interface. */
   readonly tftp: { readonly singlePort: boolean; readonly largestBlock: number | undefined };
   /** The number of processes that serve NFS; undefined for one for each core. */

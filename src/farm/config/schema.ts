@@ -185,7 +185,13 @@ export const nodeShape = z.strictObject({
   options: optionsSchema,
 });
 
-const tlsShape = z.strictObject({ certificate: z.string().min(1), key: z.string().min(1), port: portSchema.default(443) });
+const tlsShape = z
+  .strictObject({ certificate: z.string().min(1).optional(), key: z.string().min(1).optional(), port: portSchema.default(443) })
+  .refine(
+    ({ certificate, key }) => (certificate === undefined) === (key === undefined),
+    'expected both `certificate` and `key`, or neither: then farm makes them',
+  );
+const pageShape = z.strictObject({ group: z.string().min(1).optional() });
 const tftpShape = z.strictObject({
   single_port: z.boolean().default(false),
   // RFC 2348 allows 8 to 65464. Without this key blocks fit the frames of the interface.
@@ -216,6 +222,7 @@ export const farmSchema = z.strictObject({
   unknown: unknownSchema.default({ policy: 'ignore' }),
   options: optionsSchema,
   tls: tlsShape.optional(),
+  page: pageShape.optional(),
   tftp: tftpShape.default({ single_port: false }),
   nfs: nfsShape.default({}),
   upload: uploadShape.optional(),
@@ -245,6 +252,7 @@ export const shapes: Readonly<Record<string, z.ZodObject>> = {
   '': farmSchema,
   unknown: unknownShape,
   tls: tlsShape,
+  page: pageShape,
   tftp: tftpShape,
   nfs: nfsShape,
   upload: uploadShape,

@@ -79,7 +79,7 @@ export function diagnose(farm: Farm, facts: ServerFacts): readonly Finding[] {
     ...ports(facts),
     ...firewall(farm, facts),
     ...images(farm, facts),
-    ...overlays(facts),
+    ...overlayFindings(facts.overlayFaults),
     ...nodes(farm),
     ...doubtsOf(farm).map((doubt): Finding => ({ check: 'farm.yaml', state: 'warn', ...doubt })),
     ...optionFindings(farm),
@@ -215,8 +215,8 @@ function images({ profiles, nodes: all }: Farm, { builtImages, damagedImages = [
   });
 }
 
-function overlays({ overlayFaults }: ServerFacts): readonly Finding[] {
-  return overlayFaults.map(({ error, hint, kept }) => ({
+export function overlayFindings(faults: readonly OverlayFault[]): readonly Finding[] {
+  return faults.map(({ error, hint, kept }) => ({
     check: 'overlays',
     state: 'warn',
     says: `${error}: nodes get ${kept}`,

@@ -168,6 +168,10 @@ export class Sightings {
     return farmStatus(this.live.published.farm, this.observatory.all(), told, true, this.clock.now());
   }
 
+  reportOf(node: string): AgentReport | undefined {
+    return this.reports.get(node);
+  }
+
   async close(): Promise<void> {
     await this.observatory.close();
   }

@@ -142,6 +142,12 @@ export class LiveFarm {
     this.reloads.ask();
   }
 
+  /** Reads the farm after a change that the watch of its files may not have noticed yet. */
+  readNow(): Promise<void> {
+    this.reloadSoon();
+    return this.reloads.done;
+  }
+
   /** Resolves when all changes that were noticed until now are published or rejected. */
   caughtUp(): Promise<void> {
     if (this.timer !== undefined) this.reloadSoon();

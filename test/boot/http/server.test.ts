@@ -249,7 +249,17 @@ describe('a request over HTTP', () => {
       return { kind: 'text', text: '' };
     });
     await ask('/a%20b//c?x=1&y=%2F', { method: 'POST', body: 'hello' });
-    expect(seen).toEqual([{ method: 'POST', path: '/a b/c', query: new URLSearchParams('x=1&y=/'), client: '127.0.0.1', body: Buffer.from('hello') }]);
+    expect(seen).toEqual([
+      {
+        headers: expect.objectContaining({ 'content-length': '5' }),
+        isEncrypted: false,
+        method: 'POST',
+        path: '/a b/c',
+        query: new URLSearchParams('x=1&y=/'),
+        client: '127.0.0.1',
+        body: Buffer.from('hello'),
+      },
+    ]);
   });
 
   it('may come one byte at a time', async () => {

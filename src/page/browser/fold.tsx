@@ -1,0 +1,32 @@
+// Parts of the page that ask the server only while they are unfolded.
+import type { ComponentChildren } from 'preact';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useAnswer } from './use-answer.ts';
+
+export function Fold({ title, children }: { readonly title: string; readonly children: ComponentChildren }) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
+      <summary>{title}</summary>
+      {isOpen && children}
+    </details>
+  );
+}
+
+/** Shows the text that the API has at `path`. With `every`, the text grows at its end, which stays in view unless the reader has scrolled up. */
+export function Printout({ path, every }: { readonly path: string; readonly every?: number }) {
+  const { answer, refusal } = useAnswer<{ text: string }>(path, every);
+  const text = refusal ?? (answer === undefined ? 'The server is being asked …' : answer.text || 'Nothing.');
+  const [box, isAtEnd] = [useRef<HTMLPreElement>(null), useRef(true)];
+  useLayoutEffect(() => {
+    if (every !== undefined && isAtEnd.current) box.current?.scrollTo({ top: box.current.scrollHeight });
+  });
+  const scrolled = ({ currentTarget: { scrollHeight, scrollTop, clientHeight } }: { readonly currentTarget: HTMLElement }): void => {
+    isAtEnd.current = scrollHeight - scrollTop - clientHeight < 20;
+  };
+  return (
+    <pre class="printout" ref={box} onScroll={scrolled}>
+      {text}
+    </pre>
+  );
+}

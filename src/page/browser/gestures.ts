@@ -1,0 +1,95 @@
+// The three drags on the plan: a job to a machine, a machine to a place, and a frame around machines. They draw by themselves, so that no frame waits for the room.
+import type { Place } from '../shapes.ts';
+import { drag } from './drag.ts';
+import { between, cell, corner, type Point, placeAt } from './layout.ts';
+
+export interface Floor {
+  /** The element on which the machines stand. */
+  readonly element: HTMLElement;
+  readonly places: () => ReadonlyMap<string, Place>;
+}
+
+function mark(kind: string, parent: HTMLElement): HTMLElement {
+  const element = document.createElement('div');
+  element.className = kind;
+  element.hidden = true;
+  return parent.appendChild(element);
+}
+
+function show(element: HTMLElement, at: Point | undefined): void {
+  element.hidden = at === undefined;
+  if (at !== undefined) element.style.transform = `translate(${at.x}px, ${at.y}px)`;
+}
+
+function onFloor({ element }: Floor, { x, y }: Point): Point {
+  const { left, top } = element.getBoundingClientRect();
+  return { x: x - left, y: y - top };
+}
+
+function isIn(element: Element | null, { x, y }: Point): boolean {
+  const box = element?.getBoundingClientRect();
+  return box !== undefined && x >= box.left && x <= box.right && y >= box.top && y <= box.bottom;
+}
+
+/** `send` gets the machine on which the job is dropped, or undefined for a drop on the edge or beyond the plan. */
+export function dragJob(press: PointerEvent, floor: Floor, home: string, send: (node: string | undefined) => void): void {
+  const [held, edge, target] = [mark('held', document.body), mark('edge', document.body), mark('target', document.body)];
+  edge.textContent = `Drop it here, and it goes home to ${home}`;
+  const isAtEdge = (at: Point): boolean => isIn(edge, at) || !isIn(floor.element.parentElement, at);
+  const machineAt = (place: Place): string | undefined => between(floor.places(), place, place)[0];
+  drag(press, {
+    move(at) {
+      const [inside, goesHome] = [onFloor(floor, at), isAtEdge(at)];
+      const place = placeAt(inside);
+      const { x, y } = corner(place);
+      edge.hidden = false;
+      edge.classList.toggle('over', goesHome);
+      show(held, at);
+      show(target, goesHome || machineAt(place) === undefined ? undefined : { x: x + at.x - inside.x, y: y + at.y - inside.y });
+    },
+    drop(at) {
+      const node = machineAt(placeAt(onFloor(floor, at)));
+      if (isAtEdge(at)) send(undefined);
+      else if (node !== undefined) send(node);
+    },
+    end() {
+      for (const element of [held, edge, target]) element.remove();
+    },
+  });
+}
+
+export function dragMachine(press: PointerEvent, floor: Floor, put: (place: Place) => void): void {
+  const target = mark('target', document.body);
+  const placeOf = (at: Point): Place | undefined => (isIn(floor.element, at) ? placeAt(onFloor(floor, at)) : undefined);
+  drag(press, {
+    move(at) {
+      const [place, origin] = [placeOf(at), onFloor(floor, { x: 0, y: 0 })];
+      show(target, place && { x: corner(place).x - origin.x, y: corner(place).y - origin.y });
+    },
+    drop(at) {
+      const place = placeOf(at);
+      if (place !== undefined) put(place);
+    },
+    end: () => target.remove(),
+  });
+}
+
+export function dragFrame(press: PointerEvent, floor: Floor, select: (names: readonly string[]) => void): void {
+  const frame = mark('frame', document.body);
+  const start = onFloor(floor, { x: press.clientX, y: press.clientY });
+  drag(press, {
+    move(at) {
+      const now = onFloor(floor, at);
+      const [width, height] = [now.x - start.x, now.y - start.y];
+      show(frame, { x: at.x - Math.max(0, width), y: at.y - Math.max(0, height) });
+      Object.assign(frame.style, { width: `${Math.abs(width)}px`, height: `${Math.abs(height)}px` });
+    },
+    drop: (at) => select(between(floor.places(), placeAt(start), placeAt(onFloor(floor, at)))),
+    end: () => frame.remove(),
+  });
+}
+
+/** Returns the number of places that fit side by side into an element. */
+export function columnsIn(element: HTMLElement): number {
+  return Math.max(1, Math.floor(element.clientWidth / cell.width));
+}

@@ -1,0 +1,142 @@
+// Draws the room as a plan, and takes the clicks, drags and keys on it.
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import type { Job, Place } from '../shapes.ts';
+import { columnsIn, dragFrame, dragJob, dragMachine, type Floor } from './gestures.ts';
+import { JobTip } from './jobs.tsx';
+import { afterPutting, arranged, cell, corner, dotCorner, dotsMax, extent, neighbour } from './layout.ts';
+import { Dot, Tile } from './tile.tsx';
+import type { Shown } from './use-room.ts';
+import { jobName } from './words.ts';
+
+interface PlanProps {
+  readonly room: Shown;
+  readonly selected: readonly string[];
+  readonly isArranging: boolean;
+  /** The jobs whose moves this page has ordered, until the server answers. */
+  readonly moving: ReadonlySet<string>;
+  readonly select: (names: readonly string[]) => void;
+  readonly put: (places: ReadonlyMap<string, Place>) => void;
+  readonly move: (job: string, node: string | undefined) => void;
+}
+
+const arrows: Readonly<Record<string, Place>> = {
+  ArrowLeft: { column: -1, row: 0 },
+  ArrowRight: { column: 1, row: 0 },
+  ArrowUp: { column: 0, row: -1 },
+  ArrowDown: { column: 0, row: 1 },
+};
+/** Empty columns and rows around the plan while it is arranged. */
+const spare = 2;
+
+export function focusMachine(name: string): void {
+  document.querySelector<HTMLElement>(`[data-machine="${CSS.escape(name)}"]`)?.focus();
+}
+
+function named({ target }: Event, kind: 'machine' | 'job'): string | undefined {
+  return (target instanceof Element && target.closest(`[data-${kind}]`)?.getAttribute(`data-${kind}`)) || undefined;
+}
+
+function dotLook({ node, home, state, goingTo }: Job, isOrdered: boolean): string {
+  return [node !== home && 'guest', state === 'stopped' && 'stopped', (isOrdered || goingTo !== undefined) && 'moving'].filter(Boolean).join(' ');
+}
+
+export function Plan({ room, selected, isArranging, moving, select, put, move }: PlanProps) {
+  const [frame, ground] = [useRef<HTMLElement>(null), useRef<HTMLDivElement>(null)];
+  const [columns, setColumns] = useState<number>();
+  const [entry, setEntry] = useState<string>();
+  const [hovered, setHovered] = useState<{ readonly id: string; readonly box: DOMRect }>();
+  useLayoutEffect(() => {
+    const element = frame.current;
+    if (element === null) return undefined;
+    const observer = new ResizeObserver(() => setColumns(columnsIn(element)));
+    observer.observe(element);
+    setColumns(columnsIn(element));
+    return () => observer.disconnect();
+  }, []);
+  const machines = useMemo(() => [...room.machines].sort(([, one], [, other]) => one.id - other.id), [room.machines]);
+  const places = useMemo(
+    () => arranged(columns === undefined ? [] : machines.map(([name]) => name), room.places, columns ?? 1),
+    [machines, room.places, columns],
+  );
+  // A drag outlasts several drawings of the room.
+  const latest = useRef({ places, own: room.places });
+  latest.current = { places, own: room.places };
+  const putMachine = (name: string, to: Place): void => put(afterPutting(name, to, latest.current.places, latest.current.own));
+
+  function pressed(event: PointerEvent): void {
+    if (event.button !== 0 || ground.current === null) return;
+    const floor: Floor = { element: ground.current, places: () => latest.current.places };
+    const [id = '', name] = [named(event, 'job'), named(event, 'machine')];
+    const job = room.jobs.get(id);
+    setHovered(undefined);
+    if (job !== undefined) dragJob(event, floor, job.home, (node) => move(id, node));
+    else if (isArranging && name !== undefined) dragMachine(event, floor, (to) => putMachine(name, to));
+    else if (event.pointerType === 'mouse') dragFrame(event, floor, select);
+  }
+
+  function clicked(event: MouseEvent): void {
+    const name = named(event, 'machine') ?? room.jobs.get(named(event, 'job') ?? '')?.node;
+    if (name === undefined) select([]);
+    else if (!event.shiftKey && !event.ctrlKey && !event.metaKey) select([name]);
+    else select(selected.includes(name) ? selected.filter((each) => each !== name) : [...selected, name]);
+  }
+
+  function typed(event: KeyboardEvent): void {
+    const name = named(event, 'machine') ?? '';
+    const [from, step] = [places.get(name), arrows[event.key]];
+    if (event.key === 'Escape') select([]);
+    if (from === undefined || step === undefined) return;
+    event.preventDefault();
+    if (isArranging && event.shiftKey) putMachine(name, { column: Math.max(0, from.column + step.column), row: Math.max(0, from.row + step.row) });
+    else focusMachine(neighbour(places, from, step) ?? name);
+  }
+
+  function hover(event: PointerEvent): void {
+    const id = event.buttons === 0 ? named(event, 'job') : undefined;
+    setHovered(id !== undefined && event.target instanceof Element ? { id, box: event.target.getBoundingClientRect() } : undefined);
+  }
+
+  const counts = new Map<string, number>();
+  const dots = [...room.jobs].flatMap(([id, job]) => {
+    const [slot, place] = [counts.get(job.node) ?? 0, places.get(job.node)];
+    counts.set(job.node, slot + 1);
+    if (place === undefined || slot >= dotsMax) return [];
+    return <Dot key={id} id={id} label={`${jobName(job)} on ${job.node}`} look={dotLook(job, moving.has(id))} {...dotCorner(place, slot)} />;
+  });
+  const [chosen, troubled] = [new Set(selected), new Set([...room.troubles.values()].flatMap(({ nodes = [] }) => nodes))];
+  const entryName = entry !== undefined && places.has(entry) ? entry : machines[0]?.[0];
+  const tiles = machines.flatMap(([name, machine]) => {
+    const place = places.get(name);
+    const marks = { isSelected: chosen.has(name), isTroubled: troubled.has(name), isEntry: name === entryName };
+    const people = room.uses.get(name)?.people.join(', ') ?? '';
+    return place === undefined ? (
+      []
+    ) : (
+      <Tile key={name} name={name} machine={machine} people={people} jobs={counts.get(name) ?? 0} {...corner(place)} {...marks} />
+    );
+  });
+  const { column, row } = extent(places);
+  const more = isArranging ? spare : 0;
+  const hoveredJob = room.jobs.get(hovered?.id ?? '');
+  return (
+    <section class="plan" aria-label="The room" ref={frame}>
+      {machines.length === 0 && <p class="hint">No machines yet. Switch a PC on, with network boot first: it appears under “Strangers”.</p>}
+      {/* biome-ignore lint/a11y/noStaticElementInteractions: the events come from the buttons inside */}
+      <div
+        ref={ground}
+        class={isArranging ? 'floor arranging' : 'floor'}
+        style={{ width: `${(column + more) * cell.width}px`, height: `${(row + more) * cell.height}px` }}
+        onPointerDown={pressed}
+        onPointerOver={hover}
+        onPointerLeave={() => setHovered(undefined)}
+        onClick={clicked}
+        onKeyDown={typed}
+        onFocusIn={(event) => setEntry(named(event, 'machine'))}
+      >
+        <div>{tiles}</div>
+        <div>{dots}</div>
+      </div>
+      {hovered && hoveredJob && <JobTip id={hovered.id} job={hoveredJob} box={hovered.box} />}
+    </section>
+  );
+}

@@ -1,0 +1,101 @@
+// Lays out the page: the head with its totals, the plan, and beside it what needs somebody.
+import { useState } from 'preact/hooks';
+import type { Session } from '../shapes.ts';
+import { Curves } from './curves.tsx';
+import { fieldsOf } from './forms.ts';
+import { Login } from './login.tsx';
+import { Machines } from './machines.tsx';
+import { type Act, moveJob, place } from './orders.ts';
+import { focusMachine, Plan } from './plan.tsx';
+import { Strangers } from './strangers.tsx';
+import { Troubles } from './troubles.tsx';
+import type { Shown } from './use-room.ts';
+import { counted, jobName, moodOf } from './words.ts';
+
+interface RoomProps {
+  readonly room: Shown;
+  readonly session: Session;
+  readonly act: Act;
+  readonly signIn: (credentials: object) => void;
+  readonly signOut: () => void;
+}
+
+const moods = { up: 'up', booting: 'booting', bad: 'down', off: 'off' };
+
+export function Room({ room, session, act, signIn, signOut }: RoomProps) {
+  const [chosen, select] = useState<readonly string[]>([]);
+  const [isArranging, setArranging] = useState(false);
+  const [moving, setMoving] = useState<ReadonlySet<string>>(new Set());
+  const isSignedIn = session.user !== undefined;
+  const selected = chosen.filter((name) => room.machines.has(name));
+  const show = (names: readonly string[]): void => {
+    select(names);
+    focusMachine(names[0] ?? '');
+  };
+  const move = (id: string, node: string | undefined): void => {
+    const job = room.jobs.get(id);
+    if (job === undefined || job.node === (node ?? job.home)) return;
+    setMoving((before) => new Set(before).add(id));
+    void act(`${jobName(job)} moves to ${node ?? job.home}`, moveJob(id, node)).then(() =>
+      setMoving((before) => new Set([...before].filter((each) => each !== id))),
+    );
+  };
+  const find = (event: SubmitEvent): void => {
+    const wanted = fieldsOf(event)('wanted').trim().toLowerCase();
+    const found = [...room.machines].filter(([name, { address, mac }]) =>
+      [name, address, mac, ...(room.uses.get(name)?.people ?? [])].some((word) => word?.toLowerCase().includes(wanted)),
+    );
+    const names = room.machines.has(wanted) ? [wanted] : found.map(([name]) => name);
+    show(names);
+    void act('', Promise.resolve(`${counted(names.length, 'machine')} found`));
+  };
+  const all = [...room.machines.values()].map(moodOf);
+  return (
+    <>
+      <header>
+        <h1>{session.farm}</h1>
+        <p class="totals">
+          {Object.entries(moods).map(
+            ([mood, word]) =>
+              all.includes(mood as keyof typeof moods) && (
+                <span key={mood} class={`stage ${mood}`}>{`${all.filter((each) => each === mood).length} ${word}`}</span>
+              ),
+          )}
+          {isSignedIn && <span>{counted(room.jobs.size, 'job')}</span>}
+        </p>
+        <form onSubmit={find}>
+          <input name="wanted" type="search" aria-label="Find machines" placeholder="Find a machine" />
+        </form>
+        {isSignedIn && (
+          <p class="buttons">
+            <button type="button" onClick={() => select([...room.machines.keys()])}>
+              Select all
+            </button>
+            <button type="button" aria-pressed={isArranging} onClick={() => setArranging(!isArranging)}>
+              Arrange
+            </button>
+            <button type="button" onClick={signOut}>
+              Log out {session.user}
+            </button>
+          </p>
+        )}
+      </header>
+      <main>
+        <aside>
+          {isSignedIn && isArranging && <p class="hint">Drag each PC to where it stands, or move it with Shift and the arrow keys.</p>}
+          {selected.length > 0 && <Machines names={selected} room={room} isSignedIn={isSignedIn} act={act} move={move} close={() => select([])} />}
+          <Troubles room={room} isSignedIn={isSignedIn} act={act} show={show} />
+          <Strangers room={room} isSignedIn={isSignedIn} act={act} />
+          {!isSignedIn && <Login session={session} signIn={signIn} />}
+          {isSignedIn && (
+            <section aria-label="The last hour">
+              <h2>The last hour</h2>
+              <Curves path="/history" />
+            </section>
+          )}
+        </aside>
+        <Plan {...{ room, selected, moving, select, move }} isArranging={isSignedIn && isArranging} put={(places) => void act('', place(places))} />
+      </main>
+    </>
+  );
+}

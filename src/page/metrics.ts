@@ -1,0 +1,54 @@
+// Writes /metrics in the text format of Prometheus, with names and units by its conventions. It has nothing that /status lacks. Pure.
+import { bootStages } from '../farm/machines/observed.ts';
+import type { FarmStatus, NodeStatus } from '../farm/machines/status.ts';
+import { isReporting, troublesOf } from './room.ts';
+
+export const metricsType = 'text/plain; version=0.0.4; charset=utf-8';
+
+const facts = (node: NodeStatus) => (isReporting(node) ? node.cluster?.facts : undefined);
+const divided = (value: number | undefined, by: number) => (value === undefined ? undefined : value / by);
+
+/** Name, help and value of each gauge of a node. A node without a value has no line. */
+const nodeGauges: readonly (readonly [string, string, (node: NodeStatus) => number | undefined])[] = [
+  ['up', '1 if the node has booted and reports.', ({ stage }) => Number(stage === 'up')],
+  ['last_seen_timestamp_seconds', 'Time of the last sign of life.', ({ lastSeen }) => divided(lastSeen, 1000)],
+  [
+    'boot_duration_seconds',
+    'Time from the first DHCP message to the stage up.',
+    ({ bootedAt, reached }) => bootedAt && reached?.up && (reached.up - bootedAt) / 1000,
+  ],
+  ['failed_units', 'Units of the system that have failed, 16 at most.', (node) => (isReporting(node) ? node.agent?.failedUnits?.length : undefined)],
+  ['cpus', 'Processors that are online.', (node) => facts(node)?.cpus],
+  ['cpu_busy_ratio', 'Part of the time in which the processors work.', (node) => facts(node)?.measures?.utilization],
+  ['load', 'Load, where 1 is one busy standard processor.', (node) => divided(facts(node)?.measures?.load, 100)],
+  ['memory_size_bytes', 'Memory of the node.', (node) => facts(node)?.measures?.memory.total],
+  ['memory_available_bytes', 'Memory that programs can get without swapping.', (node) => facts(node)?.measures?.memory.free],
+  ['guest_jobs', 'Jobs of other nodes that run here.', (node) => facts(node)?.guests],
+];
+
+export function metricsText(status: FarmStatus, now: number): string {
+  const { nodes, unknown } = status;
+  const stages = ['off', ...bootStages.filter((stage) => stage !== 'seen'), 'silent'];
+  return [
+    gauge(
+      'farm_nodes',
+      'Nodes by the stage of their boot.',
+      stages.map((stage) => [`{stage="${stage}"}`, nodes.filter((node) => node.stage === stage).length]),
+    ),
+    gauge('farm_strangers', 'Machines that have asked for an address and are no nodes.', [['', unknown.length]]),
+    gauge('farm_troubles', 'Troubles of nodes, images and overlays.', [['', troublesOf(status, now).length]]),
+    // Names of nodes are host names, which need no escapes.
+    ...nodeGauges.map(([name, help, value]) =>
+      gauge(
+        `farm_node_${name}`,
+        help,
+        nodes.map((node) => [`{node="${node.name}"}`, value(node)]),
+      ),
+    ),
+  ].join('');
+}
+
+function gauge(name: string, help: string, values: readonly (readonly [labels: string, value: number | undefined])[]): string {
+  const lines = values.flatMap(([labels, value]) => (value === undefined ? [] : [`${name}${labels} ${value}\n`]));
+  return `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${lines.join('')}`;
+}

@@ -1,0 +1,87 @@
+// Serves the page: its files, its API and /metrics. `farm serve` asks here before it looks for a boot file.
+import type { Clock } from '../base/clock.ts';
+import type { Log } from '../base/log.ts';
+import type { HttpAnswer } from '../boot/http/answers.ts';
+import type { HttpRequest } from '../boot/http/server.ts';
+import type { Page, PageParts } from '../farm/page-parts.ts';
+import { answerApi } from './api/answer.ts';
+import { type Api, type Audience, apiPath } from './api/operation.ts';
+import { Commands } from './commands.ts';
+import { LastHour, sampleEvery } from './last-hour.ts';
+import { metricsText, metricsType } from './metrics.ts';
+import { Passwords } from './passwords.ts';
+import { PlanFile } from './plan-file.ts';
+import type { RecentLog } from './recent-log.ts';
+import { isReporting, openRoom, wholeRoom } from './room.ts';
+import type { Room } from './shapes.ts';
+import { Tokens } from './tokens.ts';
+import { Watchers } from './watchers.ts';
+
+export interface PageOptions {
+  /** Directory with the files that browsers load. */
+  readonly files: string;
+  /** Path of the command `farm`. */
+  readonly command: string;
+  readonly recentLog: RecentLog;
+  readonly log: Log;
+  readonly clock: Clock;
+}
+
+const metricsPath = '/metrics';
+const files = new Map([['/', 'index.html'], ...['page.js', 'page.css', 'icon.svg'].map((name) => [`/page/${name}`, name] as const)]);
+
+/** Browsers run nothing but the page's own script, make no markup from texts, and show the page in no frame. */
+const guards = {
+  'Content-Security-Policy': [
+    "default-src 'none'",
+    ...['script-src', 'style-src', 'img-src', 'connect-src'].map((kind) => `${kind} 'self'`),
+    ...['base-uri', 'form-action', 'frame-ancestors'].map((kind) => `${kind} 'none'`),
+    "require-trusted-types-for 'script'",
+  ].join('; '),
+  'X-Content-Type-Options': 'nosniff',
+  'Referrer-Policy': 'same-origin',
+  'Cross-Origin-Resource-Policy': 'same-origin',
+  'Cache-Control': 'no-cache',
+};
+
+export function openPage(parts: PageParts, { files: directory, command, recentLog, log, clock }: PageOptions): Page {
+  const { live, status, reportOf } = parts;
+  const planFile = new PlanFile(live);
+  const everybody = audience(() => openRoom(status(), clock.now()));
+  const signedIn = audience(() => wholeRoom(everybody.room(), { farm: live.published.farm, plan: planFile.read(), reportOf }));
+  const api: Api = {
+    ...{ ...parts, everybody, signedIn, planFile, recentLog, log, clock },
+    commands: new Commands([command, '-C', live.directory]),
+    tokens: new Tokens(live.directory),
+    passwords: new Passwords(),
+    lastHour: new LastHour(),
+  };
+  const sampling = setInterval(() => {
+    const { nodes } = status();
+    const jobs = nodes.filter(isReporting).reduce((sum, { name }) => sum + (reportOf(name)?.jobs?.length ?? 0), 0);
+    api.lastHour.sample(nodes, jobs, clock.now());
+  }, sampleEvery).unref();
+
+  async function answerTo(request: HttpRequest): Promise<HttpAnswer> {
+    const path = files.get(request.path);
+    if (path !== undefined) return { kind: 'file', directory, path };
+    return request.path === metricsPath ? { kind: 'text', type: metricsType, text: metricsText(status(), clock.now()) } : answerApi(request, api);
+  }
+
+  return {
+    has: (path) => files.has(path) || path === metricsPath || path.startsWith(`${apiPath}/`),
+    async answer(request) {
+      const answer = await answerTo(request);
+      return { ...answer, headers: { ...guards, ...answer.headers } };
+    },
+    close() {
+      clearInterval(sampling);
+      api.commands.close();
+      for (const { watchers } of [everybody, signedIn]) watchers.close();
+    },
+  };
+}
+
+function audience(room: () => Room): Audience {
+  return { room, watchers: new Watchers(room) };
+}

@@ -1,0 +1,56 @@
+// Keeps room.txt: reads it when it or the farm has changed, and writes the places that people choose on the page.
+import { readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { FarmError, sentence } from '../base/errors.ts';
+import { replaceFile } from '../farm/edit/edit-config.ts';
+import type { FollowedFarm, Published } from '../farm/published/live.ts';
+import { type Plan, planName, readPlan, withPlaces } from './plan.ts';
+import type { Place } from './shapes.ts';
+
+const bytesMax = 1024 * 1024;
+
+export class PlanFile {
+  private readonly live: FollowedFarm;
+  private readonly path: string;
+  private last: { readonly stamp: string; readonly published: Published; readonly plan: Plan } | undefined;
+
+  constructor(live: FollowedFarm) {
+    this.live = live;
+    this.path = join(live.directory, planName);
+  }
+
+  /** A file that cannot be read gives an empty plan, with the reason as its trouble. */
+  read(): Plan {
+    const { published } = this.live;
+    try {
+      const stat = statSync(this.path, { throwIfNoEntry: false });
+      const stamp = `${stat?.ino} ${stat?.size} ${stat?.ctimeMs}`;
+      if (this.last?.stamp !== stamp || this.last.published !== published) {
+        this.last = { stamp, published, plan: readPlan(this.text(), (name) => published.byName.has(name)) };
+      }
+      return this.last.plan;
+    } catch (error) {
+      return { places: new Map(), troubles: [{ check: 'plan', state: 'warn', says: sentence(error), remedy: `correct ${this.path}, or remove it` }] };
+    }
+  }
+
+  /** Throws `FarmError` `plan.taken`, `plan.unreadable`. */
+  place(moves: ReadonlyMap<string, Place>): void {
+    const { byName } = this.live.published;
+    replaceFile(
+      this.path,
+      withPlaces(this.text(), moves, (name) => byName.has(name)),
+      0o644,
+    );
+  }
+
+  private text(): string {
+    const stat = statSync(this.path, { throwIfNoEntry: false });
+    if (stat === undefined) return '';
+    if (!stat.isFile() || stat.size > bytesMax)
+      throw new FarmError('plan.unreadable', `${planName} is no file of at most ${bytesMax} bytes`, `remove ${this.path}`);
+    // Editors save as UTF-16, UTF-8 or Latin-1.
+    const bytes = readFileSync(this.path);
+    return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf16le' : Buffer.from(bytes.toString()).equals(bytes) ? 'utf8' : 'latin1');
+  }
+}

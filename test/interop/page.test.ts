@@ -1,0 +1,183 @@
+// The page in Chromium, on a real server with simulated agents: by mouse, by keys, on a telephone, and with texts that look like markup.
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import type { Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { dragTo, notice, openBrowser, type PageBrowser, press, tile } from '../support/browser.ts';
+import { farm, top } from '../support/farm-under-test.ts';
+import { makeImage } from '../support/made-image.ts';
+import { type SimulatedRoom, serverAddress, simulateRoom } from '../support/simulated-room.ts';
+import { inside, ip } from './namespaces.ts';
+
+let room: SimulatedRoom;
+let browser: PageBrowser;
+let page: Page;
+
+const dot = (id: string, where = 'on') => page.locator(`[data-job="${id}"][aria-label*="${where}"]`);
+const planFile = () => join(room.directory, 'room.txt');
+const rows = () =>
+  readFileSync(planFile(), 'utf8')
+    .replace(/^#.*\n/gm, '')
+    .replace(/ +/g, ' ');
+const soon = { timeout: 60_000 };
+
+beforeAll(async () => {
+  room = await simulateRoom({ nodes: 6, jobsEach: 2 });
+  browser = await openBrowser(room.directory);
+  page = await browser.open(browser.link, { reducedMotion: 'reduce' });
+});
+
+afterEach(() => expect(browser.faults).toEqual([]));
+
+afterAll(async () => {
+  await browser?.close();
+  await room?.end();
+});
+
+describe('the page', { timeout: 180_000 }, () => {
+  it('is below 100 KB packed', () => {
+    const packed = ['index.html', 'page.js', 'page.css', 'icon.svg'].map((name) => gzipSync(readFileSync(join(top, 'dist/page/files', name))).length);
+    expect(packed.reduce((sum, bytes) => sum + bytes)).toBeLessThan(100_000);
+  });
+
+  it('logs in by its link, which leaves no token in the address and none for scripts, and shows who sits where', async () => {
+    room.change({ node: 'n3', people: [1001] });
+    await tile(page, 'n3', 'ann, 2 jobs').waitFor();
+    expect([page.url(), await page.evaluate('document.cookie')]).toEqual([`${browser.origin}/`, '']);
+    expect(await page.locator('.totals span').allTextContents()).toEqual(['6 up', '12 jobs']);
+  });
+
+  it('shows machines without a login, but no people, jobs or buttons, and has room on a telephone', async () => {
+    const visitor = await browser.open(browser.origin, { viewport: { width: 360, height: 740 }, hasTouch: true });
+    await tile(visitor, 'n3', 'up').tap();
+    await visitor.getByRole('region', { name: 'Selected machines' }).waitFor();
+    expect(await visitor.locator('body').textContent()).not.toMatch(/ann|simulate|Shut down/);
+    expect(await visitor.locator('[data-job]').count()).toBe(0);
+    expect(await visitor.evaluate('document.documentElement.scrollWidth')).toBe(360);
+    await visitor.getByLabel('Token').fill('guessed');
+    await visitor.keyboard.press('Enter');
+    await notice(visitor, 'this token is wrong');
+    await visitor.close();
+  });
+
+  it('tells of a job under the pointer, moves it where it is dropped, and home from the edge', async () => {
+    await dot('1-100-7').hover();
+    await page
+      .getByRole('tooltip')
+      .filter({ hasText: /simulate of ann.*64 MB.*nothing holds it/s })
+      .waitFor();
+    await dragTo(dot('1-100-7'), tile(page, 'n2'));
+    await dot('1-100-7', 'on n2').waitFor();
+    await dragTo(dot('1-100-7'), { x: 300, y: 710 });
+    await dot('1-100-7', 'on n1').waitFor();
+  });
+
+  it('moves a job by keys alone', async () => {
+    await tile(page, 'n1').focus();
+    for (const key of ['ArrowRight', 'Enter']) await page.keyboard.press(key);
+    await tile(page, 'n2').and(page.locator('[aria-pressed="true"]')).waitFor();
+    await page.getByText('simulate of ann').first().press('Enter');
+    await page.getByLabel('Move to').press('ArrowDown');
+    await page.getByRole('button', { name: 'Move' }).press('Enter');
+    await dot('2-100-7', 'on n3').waitFor();
+  });
+
+  it('keeps the places of dragged machines in room.txt, and follows an edit of that file', async () => {
+    await page.getByRole('button', { name: 'Arrange' }).click();
+    await dragTo(tile(page, 'n1').locator('b'), tile(page, 'n6'));
+    await notice(page, 'kept in room.txt');
+    expect(rows()).toBe('n6 n2 n3 n4 n5\nn1\n');
+    await expect.poll(async () => (await tile(page, 'n1').boundingBox())?.y, soon).toBe(((await tile(page, 'n2').boundingBox())?.y ?? 0) + 132);
+    await tile(page, 'n1').press('Shift+ArrowRight');
+    await expect.poll(rows, soon).toBe('n6 n2 n3 n4 n5\n. n1\n');
+    await page.getByRole('button', { name: 'Arrange' }).click();
+    writeFileSync(planFile(), 'n1 n2 . n3\nn4 n5 . n6 # the window\nn77\n');
+    await page.getByText('room.txt line 3: n77 is no node').waitFor();
+    writeFileSync(planFile(), 'n1 n2 . n3\nn4 n5 . n6\n');
+    await page.getByText('room.txt line 3').waitFor({ state: 'detached' });
+  });
+
+  it('gives one order to all machines in a frame', async () => {
+    await makeImage(join(room.directory, 'images'), { name: 'other', files: {} });
+    await dragTo(tile(page, 'n1').locator('b'), tile(page, 'n5'));
+    await page.getByRole('heading', { name: 'n1, n2, n4, n5' }).waitFor();
+    await page.getByRole('button', { name: 'Set boot' }).click();
+    await notice(page, 'the next boot is local');
+    const ordered: readonly { node: string; once?: string }[] = JSON.parse(farm(room.directory, 'boot', '--json'));
+    expect(ordered.filter(({ once }) => once === 'local').map(({ node }) => node)).toEqual(['n1', 'n2', 'n4', 'n5']);
+    await page.getByRole('button', { name: 'Restart' }).click();
+    await room.agents.heard('reboot', ({ node }) => node === 'n5');
+    await page.getByRole('button', { name: 'Close' }).first().click();
+  });
+
+  it('gives a machine another image, shuts it down, and says what Wake-on-LAN cannot do', async () => {
+    await press(page, 'n6', 'Set image');
+    await page.getByRole('definition').filter({ hasText: 'other' }).waitFor();
+    await press(page, 'n6', 'Shut down');
+    await room.agents.heard('poweroff', ({ node }) => node === 'n6');
+    await press(page, 'n6', 'Cut power');
+    await notice(page, 'n6: Wake-on-LAN can only switch on');
+  });
+
+  it.each([
+    ['Log', /node\.stage +node=n6 stage=up/],
+    ["The server's answer, and why", /It is n6/],
+    ['Files that differ from the image', /Nothing|nothing/],
+    ['Console in a lab', /n6 is no machine of a lab/],
+  ])('unfolds "%s" of a machine', async (title, text) => {
+    await page.getByText(title, { exact: true }).click();
+    await page.locator('details', { hasText: title }).locator('pre', { hasText: text }).waitFor();
+  });
+
+  it('lets a stranger in, with a name and a place', async () => {
+    ip('-n', room.wire, 'link', 'set', 'eth0', 'address', '52:54:00:99:00:01');
+    await inside(room.wire, 'udhcpc', ['-i', 'eth0', '-n', '-q', '-t', '2', '-T', '1', '-s', '/bin/true']);
+    const form = page.getByRole('form', { name: 'Let 52:54:00:99:00:01 in' });
+    for (const [label, text] of Object.entries({ Name: 'n1', Row: '3', Column: '2' })) await form.getByLabel(label).fill(text);
+    await form.getByRole('button').click();
+    await page.locator('.notice.refused', { hasText: 'n1' }).waitFor();
+    await form.getByLabel('Name').fill('constructor');
+    await form.getByRole('button').click();
+    await notice(page, 'constructor is in the farm');
+    await tile(page, 'constructor', 'off').waitFor();
+    expect(rows()).toBe('n1 n2 . n3\nn4 n5 . n6\n. constructor\n');
+  });
+
+  it('shows markup in the words of nodes and files as text', async () => {
+    const markup = '<img src=x onerror=alert(1)>';
+    room.change({ node: 'n4', command: markup });
+    room.change({ node: 'n5', isSilent: true });
+    writeFileSync(planFile(), 'n1 n2 n3 n4 n5 <img/src=x>\n');
+    await dot('4-100-7')
+      .and(page.locator(`[aria-label^="${markup}"]`))
+      .hover();
+    await page.getByRole('tooltip').getByText(markup).waitFor();
+    const failed = ['-s', '--interface', '10.11.0.14', '-G', '-d', 'stage=failed', '--data-urlencode', `detail=${markup}`, `http://${serverAddress}/stage`];
+    expect(await inside(room.space, 'curl', failed)).toContain('noted');
+    await page.getByText(`n5: the boot has failed: ${markup}`).waitFor();
+    await page.getByText('<img/src=x> is no node').waitFor();
+    expect(await page.locator('img').count()).toBe(0);
+  });
+
+  it('says why a job was not moved, and what farm doctor finds', async () => {
+    await dragTo(dot('1-101-7'), tile(page, 'n5'));
+    await notice(page, 'node 5 is not up');
+    await page.getByRole('button', { name: 'Check the server' }).click();
+    await page
+      .getByRole('listitem')
+      .filter({ hasText: /image debian-13: not built.*farm image build debian-13/ })
+      .waitFor();
+  });
+
+  it('says when the server is gone, goes on when it is back, and hides the jobs when the login is taken back', async () => {
+    await room.stopServer();
+    await page.getByRole('alert').getByText('The server does not answer').waitFor();
+    await room.startServer();
+    await page.getByRole('alert').getByText('The server does not answer').waitFor({ state: 'detached' });
+    await dot('1-100-7').waitFor();
+    farm(room.directory, 'page', 'revoke');
+    await page.getByRole('heading', { name: 'Log in' }).waitFor();
+    await dot('1-100-7').waitFor({ state: 'detached' });
+  });
+});

@@ -1,0 +1,98 @@
+// The page in Chromium, on three real nodes: a job is dragged, a cable pulled, a machine switched off and on and let in.
+// With UPDATE_GOLDEN=1 the screenshots go to docs/, else to the farm of this test.
+import { appendFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
+import { dragTo, notice, openBrowser, type PageBrowser, press, tile } from '../support/browser.ts';
+import { farm, top, until } from '../support/farm-under-test.ts';
+import { together } from '../support/saved-nodes.ts';
+import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
+
+let three: ThreeNodes;
+let browser: PageBrowser;
+let page: Page;
+
+const counter = (node: string) => page.getByRole('button', { name: `sh of root on ${node}` });
+const cable = (state: 'up' | 'down') => three.lab.exec('ip', ['link', 'set', 'labtap1', state]);
+
+beforeAll(async () => {
+  three = await startThreeNodes('page-test', together);
+  appendFileSync(join(three.directory, 'farm.yaml'), 'users:\n  ann: { uid: 1001 }\n');
+  writeFileSync(join(three.directory, 'room.txt'), 'n1 n2\n.  n3\n');
+  browser = await openBrowser(three.directory);
+  page = await browser.open(browser.link, { viewport: { width: 1000, height: 620 } });
+  page.setDefaultTimeout(300_000);
+}, 1_500_000);
+
+afterEach(() => expect(browser.faults).toEqual([]));
+
+afterAll(async () => {
+  await browser?.close();
+  await three?.lab.down();
+});
+
+it('shows who is logged in, and types at a console', async () => {
+  await tile(page, 'n3').click();
+  await page.getByText('Console in a lab').click();
+  // login(1) gives a console to its user in the same way.
+  await page.getByLabel('A line for the console').fill('chown 1001 /dev/tty6; echo $(hostname) has heard');
+  await page.keyboard.press('Enter');
+  await page.getByText('n3 has heard').waitFor();
+  await tile(page, 'n3', 'ann').waitFor();
+});
+
+it('drags a running counter from n1 to n2 and home, and no number is missing or there twice', async () => {
+  await three.on('n1', `mosrun -L sh -c 'i=0; until [ -e /run/enough ]; do i=$((i+1)); echo $i; sleep 0.2; done' > /run/count < /dev/null & P=$!`);
+  await three.on('n1', 'until [ -s /run/count ]; do sleep 0.5; done');
+  await until(three.directory, ['n1', 'n2'], ({ agent }) => agent?.counts.alive === 2, 120);
+  await dragTo(counter('n1'), tile(page, 'n2'));
+  await notice(page, 'The job runs on n2 now');
+  expect(await three.on('n1', 'cat /hpc/jobs/$P/where')).toBe('2');
+  await tile(page, 'n2').click({ position: { x: 20, y: 15 } });
+  await counter('n2').hover();
+  await page
+    .getByRole('tooltip')
+    .getByText(/runs on node 2 \(n2\S*\), after 1 move/)
+    .waitFor();
+  for (const colorScheme of ['light', 'dark'] as const) {
+    await page.emulateMedia({ colorScheme });
+    await page.screenshot({ path: join(process.env['UPDATE_GOLDEN'] === undefined ? three.directory : join(top, 'docs'), `page-${colorScheme}.png`) });
+  }
+  await dragTo(counter('n2'), { x: 300, y: 610 });
+  await counter('n1').waitFor();
+  const counted = 'N=$(wc -l < /run/count); [ $N -gt 5 ] && seq $N | cmp - /run/count && echo each once';
+  expect(await three.on('n1', `touch /run/enough; wait $P; echo status $?; ${counted}`)).toBe('status 0\neach once');
+});
+
+it('sees a pulled cable, as farm doctor does, and sees it plugged in again', async () => {
+  await cable('down');
+  await tile(page, 'n2', 'silent, needs somebody').waitFor();
+  await page
+    .getByRole('listitem')
+    .filter({ hasText: /n2.*no more reports.*network cable/ })
+    .waitFor();
+  const said = await three.lab.exec('sh', ['-c', '"$0" -C "$1" doctor; true', join(top, 'bin/farm'), three.directory]);
+  expect(String(said)).toMatch(/n2.*no more reports/);
+  await cable('up');
+  await tile(page, 'n2', 'n2, up').waitFor();
+});
+
+it('shuts a machine down, switches it on, and lets it in when it has become a stranger', async () => {
+  const state = async () => (await three.lab.status()).machines.find(({ name }) => name === 'n3')?.state;
+  await tile(page, 'n3', 'n3, up').waitFor();
+  await press(page, 'n3', 'Shut down');
+  await expect.poll(state, { timeout: 300_000, interval: 1000 }).toBe('stopped');
+  await press(page, 'n3', 'Switch on');
+  await tile(page, 'n3', 'n3, kernel').waitFor();
+  await press(page, 'n3', 'Cut power');
+  await expect.poll(state, { timeout: 60_000 }).toBe('stopped');
+  farm(three.directory, 'node', 'remove', 'n3');
+  const form = page.getByRole('form', { name: 'Let 52:54:00:aa:02:03 in' });
+  await form.getByLabel('Name').fill('window');
+  await three.lab.power('n3', 'on');
+  await form.getByRole('button').click();
+  await notice(page, 'window is in the farm');
+  await three.lab.power('n3', 'reset');
+  await expect.poll(() => farm(three.directory, 'status'), { timeout: 300_000, interval: 2000 }).toMatch(/^window .* (root|agent|up) /m);
+});

@@ -1,0 +1,55 @@
+// The room as the server makes it from the status: troubles, events, the last hour and metrics.
+import { expect, test } from 'vitest';
+import { nodeFindings } from '../../src/farm/explain/doctor-nodes.ts';
+import type { FarmStatus, NodeStatus } from '../../src/farm/machines/status.ts';
+import { LastHour } from '../../src/page/last-hour.ts';
+import { metricsText } from '../../src/page/metrics.ts';
+import { openRoom } from '../../src/page/room.ts';
+import { Watchers } from '../../src/page/watchers.ts';
+import { facts, measures } from '../cluster/facts.ts';
+
+function node(id: number, stage: NodeStatus['stage'], utilization = 0.5): NodeStatus {
+  const cluster = { state: 'alive', saidAt: 0, facts: { ...facts, measures: { ...measures, utilization } } } as const;
+  return { name: `n${id}`, id, address: `10.11.0.${id}`, stage, since: 0, lastSeen: 9000, bootedAt: 1000, reached: { up: 8500 }, cluster };
+}
+
+const statusOf = (...nodes: readonly NodeStatus[]): FarmStatus => ({ farm: 'lab', serving: true, nodes, unknown: [] });
+
+test('nodes with the same trouble share one finding, and those that are off, boot or run their own disk have none', () => {
+  const nodes = [node(1, 'silent'), node(2, 'silent'), node(3, 'root'), node(4, 'leaving'), node(5, 'menu'), node(6, 'up'), node(7, 'off')];
+  expect(nodeFindings(nodes, 60_000).map(({ says }) => says)).toEqual(['n[1-2]: no more reports, and no shutdown']);
+  expect(nodeFindings(nodes, 3_600_000).map((finding) => finding.nodes)).toEqual([['n1', 'n2'], ['n3']]);
+});
+
+test('a browser gets the room once, then only changes, and nothing after its login has ended', () => {
+  let [status, isSignedIn] = [statusOf(node(1, 'up'), node(2, 'up'), node(3, 'up')), true];
+  const watchers = new Watchers(() => openRoom(status, 0));
+  const heard: unknown[] = [];
+  watchers.source(() => isSignedIn)({ send: (event, data) => heard.push([event, JSON.parse(data)]), end: () => heard.push('end') });
+  expect(heard.splice(0)).toEqual([['room', openRoom(status, 0)]]);
+  watchers.look();
+  status = statusOf(node(1, 'up'), node(2, 'up', 1));
+  watchers.look();
+  isSignedIn = false;
+  watchers.look();
+  expect(heard).toEqual([['change', {}], ['change', { machines: { n2: openRoom(status, 0).machines['n2'], n3: null } }], 'end']);
+});
+
+test('the last hour has 360 values, the oldest first, with gaps where a machine did not report', () => {
+  const hour = new LastHour();
+  for (let sample = 0; sample < 400; sample++) hour.sample([node(1, sample === 398 ? 'silent' : 'up', (sample % 100) / 100), node(2, 'up', 1)], sample, sample);
+  const [first, farm] = [hour.ofMachine('n1'), hour.ofFarm()];
+  expect([first.busy.length, first.busy[0], ...first.busy.slice(-3), first.memoryUsed[0]]).toEqual([360, 0.4, 0.97, null, 0.99, 0.5]);
+  expect([farm.busy[0], farm.up?.slice(-2), farm.jobs?.[0], farm.end]).toEqual([0.7, [1, 2], 40, 399]);
+});
+
+test('metrics are in seconds and bytes, and a silent node keeps no old load', () => {
+  const lines = metricsText(statusOf(node(1, 'up'), node(2, 'silent')), 0).split('\n');
+  const expected = ['farm_nodes{stage="silent"} 1', 'farm_troubles 1', 'farm_node_load{node="n1"} 1.25', 'farm_node_memory_size_bytes{node="n1"} 17179869184'];
+  expect(lines).toEqual(expect.arrayContaining(expected));
+  expect(lines.filter((line) => line.includes('"n2"'))).toEqual([
+    'farm_node_up{node="n2"} 0',
+    'farm_node_last_seen_timestamp_seconds{node="n2"} 9',
+    'farm_node_boot_duration_seconds{node="n2"} 7.5',
+  ]);
+});

@@ -1,0 +1,79 @@
+// Starts a real `farm serve` with simulated agents in a network namespace, for the tests and the benchmark of the page. Needs root.
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { build } from 'esbuild';
+import { ip, makeSpaces, removeSpaces, Told } from '../interop/namespaces.ts';
+import { command, farm, top } from './farm-under-test.ts';
+import type { AgentChange } from './simulated-agents.ts';
+
+export const serverAddress = '10.11.0.1';
+
+export interface RoomOptions {
+  readonly nodes: number;
+  readonly jobsEach: number;
+  /** Further lines of farm.yaml. */
+  readonly settings?: string;
+}
+
+export interface SimulatedRoom {
+  readonly directory: string;
+  /** The namespace of server and agents. Programs there may send from every address of 10.11.0.0/16. */
+  readonly space: string;
+  /** The namespace at the other end of the server's cable, with the card eth0. */
+  readonly wire: string;
+  readonly agents: Told;
+  server: Told;
+  change(change: AgentChange): void;
+  stopServer(): Promise<void>;
+  /** `program` runs in place of the command farm, with its arguments and `more`. */
+  startServer(program?: string, ...more: readonly string[]): Promise<void>;
+  end(): Promise<void>;
+}
+
+export async function simulateRoom({ nodes, jobsEach, settings = '' }: RoomOptions): Promise<SimulatedRoom> {
+  const directory = mkdtempSync(join(tmpdir(), 'farm-room-'));
+  const [space, wire] = [`room${process.pid}`, `wire${process.pid}`];
+  const hex = (value: number): string => value.toString(16).padStart(2, '0');
+  execFileSync(process.execPath, [command, 'init', directory, '--name', 'lab', '--interface', 'farm0', '--address', `${serverAddress}/16`]);
+  appendFileSync(join(directory, 'farm.yaml'), `users:\n  ann: { uid: 1001 }\n${settings}\n`);
+  farm(directory, 'add-node', ...Array.from({ length: nodes }, (_, index) => `52:54:00:25:${hex(index >> 8)}:${hex(index & 255)}`));
+  makeSpaces([space, wire]);
+  ip('-n', space, 'link', 'add', 'farm0', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', wire);
+  ip('-n', space, 'addr', 'add', `${serverAddress}/16`, 'dev', 'farm0');
+  ip('-n', space, 'link', 'set', 'farm0', 'up');
+  ip('-n', wire, 'link', 'set', 'eth0', 'up');
+  ip('-n', space, 'route', 'add', 'local', '10.11.0.0/16', 'dev', 'lo');
+  const serve = async (program = command, ...more: readonly string[]): Promise<Told> => {
+    const told = new Told(space, program, ['-C', directory, 'serve', '--only', 'dhcp,http', '--log-format', 'json', ...more]);
+    await told.heard('serve.ready');
+    return told;
+  };
+  const server = await serve();
+  const outfile = join(directory, 'agents.mjs');
+  const banner = { js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);" };
+  await build({ entryPoints: [join(top, 'test/support/simulated-agents.ts')], outfile, bundle: true, platform: 'node', format: 'esm', banner });
+  const agents = new Told(space, outfile, [directory, String(jobsEach)]);
+  await agents.heard('ready');
+  const room: SimulatedRoom = {
+    ...{ directory, space, wire, agents, server },
+    change: (change) => void agents.child.stdin?.write(`${JSON.stringify(change)}\n`),
+    async stopServer() {
+      if (room.server.ended) return;
+      const exit = once(room.server.child, 'exit');
+      room.server.child.kill();
+      await exit;
+    },
+    async startServer(program, ...more) {
+      room.server = await serve(program, ...more);
+    },
+    async end() {
+      await Promise.all([agents.end(), room.stopServer()]);
+      removeSpaces([space, wire]);
+      rmSync(directory, { recursive: true });
+    },
+  };
+  return room;
+}
