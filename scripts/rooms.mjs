@@ -30,6 +30,7 @@ const floors = [
   ['farm/machines'],
   ['farm/images'],
   ['farm/roots', 'farm/explain'],
+  ['farm/people'],
   ['farm'],
   ['backup'],
   ['cli'],

@@ -3,11 +3,25 @@ import { deserialize, serialize } from 'node:v8';
 import { parentPort, workerData } from 'node:worker_threads';
 import { FarmError } from '../base/errors.ts';
 import type { imageFaults } from './images/image-faults.ts';
+import type { makeHomes } from './people/make-homes.ts';
 import type { readFarm } from './published/reading.ts';
 
 export interface AsideTasks {
   readonly readFarm: typeof readFarm;
   readonly imageFaults: typeof imageFaults;
+  readonly makeHomes: typeof makeHomes;
+}
+
+/** Loads only the files of the task that is wanted. */
+async function taskOf(name: keyof AsideTasks): Promise<AsideTasks[keyof AsideTasks]> {
+  switch (name) {
+    case 'readFarm':
+      return (await import('./published/reading.ts')).readFarm;
+    case 'imageFaults':
+      return (await import('./images/image-faults.ts')).imageFaults;
+    case 'makeHomes':
+      return (await import('./people/make-homes.ts')).makeHomes;
+  }
 }
 
 export type AsideOutcome<Result> =
@@ -16,9 +30,9 @@ export type AsideOutcome<Result> =
 
 async function outcome(): Promise<AsideOutcome<unknown>> {
   const { name, input } = deserialize(workerData);
-  const task = name === 'readFarm' ? (await import('./published/reading.ts')).readFarm : (await import('./images/image-faults.ts')).imageFaults;
+  const task = await taskOf(name);
   try {
-    return { kind: 'done', result: task(input) };
+    return { kind: 'done', result: await task(input) };
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;
     return { kind: 'refused', error: { code: error.code, message: error.message, hint: error.hint } };

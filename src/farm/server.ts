@@ -24,6 +24,7 @@ import type { Network, Node } from './config/farm.ts';
 import { networkPool } from './config/places.ts';
 import { firstSharedOwner } from './config/shared.ts';
 import { handOut, noteAnswers } from './handed-out.ts';
+import { HomeWatch } from './home-watch.ts';
 import { ImageWatch } from './image-watch.ts';
 import { Images } from './images/images.ts';
 import type { JobsOptions } from './jobs.ts';
@@ -98,6 +99,7 @@ class FarmServer implements Service {
   private readonly tied = new Map<string, { readonly network: Network; service: Service | undefined }>();
   private cards: CardWatch | undefined;
   private readonly imageWatch: ImageWatch;
+  private readonly homeWatch: HomeWatch;
 
   constructor(options: FarmServerOptions, control: Service) {
     const { directory, log, clock } = options;
@@ -108,6 +110,7 @@ class FarmServer implements Service {
     this.images = new Images(directory, live.published.overlay);
     live.onPublish(({ overlay }) => this.images.replaceOverlay(overlay));
     this.imageWatch = new ImageWatch(live, this.images, log);
+    this.homeWatch = new HomeWatch(live, this.images, log);
     this.sightings = new Sightings(live, clock, log);
     this.actions = new BootActions(live, log);
     this.registrar = new Registrar({ live, log, clock });
@@ -167,6 +170,7 @@ class FarmServer implements Service {
     this.cards = watchCards([...this.tied.keys()], (card) => this.renewDhcp(card));
     if (behindProxy !== undefined && wanted.includes('http')) this.services.push(await startBehindProxy(behindProxy, this.shared));
     live.watch();
+    this.homeWatch.start();
     live.onPublish((published) => void this.prepareLeases(published));
     await imagesChecked;
   }
@@ -270,5 +274,6 @@ class FarmServer implements Service {
     await (await this.nfs?.catch(() => undefined))?.close();
     await this.actions.close();
     await this.sightings.close();
+    await this.homeWatch.close();
   }
 }

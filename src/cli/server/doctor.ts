@@ -2,9 +2,11 @@
 import { Command } from 'commander';
 import { backupFindings } from '../../backup/last-backup.ts';
 import { loadFarm } from '../../farm/config/config.ts';
+import { withAccounts } from '../../farm/config/server-account-files.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
+import { homeFindings } from '../../farm/people/home-findings.ts';
 import { trialOverlay } from '../../farm/published/farm-overlay.ts';
 import { imagesOf } from '../../farm/published/file-owners.ts';
 import { fetchStatus } from '../farm-status.ts';
@@ -27,7 +29,8 @@ export function doctorCommand(): Command {
       const { damaged, misplaced } = imageFaults({ directory, names: imagesOf(farm.nodes), overlay: trial.files });
       const { serving, faults = [...trial.faults, ...misplaced] } = await fetchStatus(directory);
       const facts = await gatherFacts(farm, serving, process.getuid?.() === 0, faults);
-      const findings = [...diagnose(farm, { ...facts, damagedImages: damaged }), ...backupFindings(directory, Date.now())];
+      const homes = facts.serverAccounts?.kind === 'failed' ? [] : homeFindings(withAccounts(farm));
+      const findings = [...diagnose(farm, { ...facts, damagedImages: damaged }), ...homes, ...backupFindings(directory, Date.now())];
       if (options.json === true) console.log(JSON.stringify(findings, undefined, 2));
       else {
         process.stdout.write(table(findings.map(({ check, state, says }) => [marks[state], check, says])));

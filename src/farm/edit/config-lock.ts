@@ -16,7 +16,7 @@ const unreadablePatience = 500;
  * Runs `change` while this process has the lock `path`. The event loop goes on while another process has the lock. `change` is synchronous, so that a process never
  * finds a lock that it has itself. Throws `FarmError` `config.locked` if the other process keeps the lock for more than `patience` milliseconds.
  */
-export async function underLock<Result>(path: string, change: () => Result): Promise<Result> {
+export async function underLock<Result>(path: string, change: () => Result, work = 'changing farm.yaml'): Promise<Result> {
   for (let waited = 0; ; waited += pause) {
     const holder = takeLock(path, waited >= unreadablePatience);
     if (holder === undefined) {
@@ -27,7 +27,7 @@ export async function underLock<Result>(path: string, change: () => Result): Pro
       }
     }
     if (waited >= patience) {
-      throw new FarmError('config.locked', `${holder} is changing farm.yaml`, `try again when it has ended; if it has ended, remove its lock: ${path}`);
+      throw new FarmError('config.locked', `${holder} is ${work}`, `try again when it has ended; if it has ended, remove its lock: ${path}`);
     }
     await delay(pause);
   }

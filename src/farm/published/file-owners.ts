@@ -98,6 +98,12 @@ export function imagesOf(nodes: Farm['nodes']): readonly string[] {
   return [...new Set(nodes.map(({ profile }) => profile.image))];
 }
 
+/** Returns the users and groups of each built image that a profile or a node names. */
+export function imageAccounts({ directory, profiles, nodes }: Pick<Farm, 'directory' | 'profiles' | 'nodes'>): readonly Accounts[] {
+  const images = new Set([...profiles.map(({ image }) => image), ...imagesOf(nodes)]);
+  return [...images].flatMap((image) => builtAccounts(directory, image).map(([, accounts]) => accounts));
+}
+
 function currentRoot(directory: string, image: string): string {
   return join(imagesDirectory(directory), image, 'current', 'root');
 }

@@ -1,6 +1,6 @@
 // Opens the trees of shared paths, `shared/<path>` in the farm directory, when a node first asks for them.
 
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import type { Ipv4 } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
 import { FarmError, sentence } from '../../base/errors.ts';
@@ -12,9 +12,9 @@ import type { DiskTree } from '../../tree/disk/disk-tree.ts';
 import { openingDiskTree } from '../../tree/disk/open-disk-tree.ts';
 import { taggedDiskTree } from '../../tree/disk/tagged-disk-tree.ts';
 import { type Tree, TreeError } from '../../tree/tree.ts';
-import { allSharedDirectory, sharedDirectory, sharedStateDirectory } from '../config/directory.ts';
+import { sharedDirectory, sharedStateDirectory } from '../config/directory.ts';
 import type { SharedPath } from '../config/shared.ts';
-import { makeFromImage } from './shared-origin.ts';
+import { makeShared } from './shared-origin.ts';
 import { TreeWork } from './tree-work.ts';
 
 export class SharedTrees {
@@ -89,16 +89,14 @@ export class SharedTrees {
     this.open.clear();
   }
 
-  private opened(path: string, image: () => Base | undefined): Promise<DiskTree> {
+  private async opened(path: string, image: () => Base | undefined): Promise<DiskTree> {
     const directory = sharedDirectory(this.farm, path);
     if (!existsSync(directory)) {
-      // Only root may enter the directory: users of the server must not reach the set-uid programs that root of a node puts there.
-      mkdirSync(allSharedDirectory(this.farm), { recursive: true, mode: 0o700 });
       const base = image();
-      const leftOut = makeFromImage(directory, path, base);
-      this.log('info', 'shared.made', { path, directory, image: base?.version, ...(leftOut.length > 0 && { leftOut }) });
+      const leftOut = await makeShared(this.farm, path, base);
+      if (leftOut !== undefined) this.log('info', 'shared.made', { path, directory, image: base?.version, ...(leftOut.length > 0 && { leftOut }) });
     }
     const { clock, log, reserve } = this;
-    return inTurns(openingDiskTree({ directory, state: sharedStateDirectory(this.farm, path), clock, log, reserve }));
+    return await inTurns(openingDiskTree({ directory, state: sharedStateDirectory(this.farm, path), clock, log, reserve }));
   }
 }

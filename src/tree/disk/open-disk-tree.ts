@@ -45,6 +45,11 @@ function mayGiveFiles(): boolean {
   return rootsRights.every((bit) => ((held >> BigInt(bit)) & 1n) === 1n);
 }
 
+/** Returns true if this process may serve and make files of all users. */
+export function mayShare(): boolean {
+  return process.geteuid?.() === 0 || mayGiveFiles();
+}
+
 /**
  * Opens a directory as a tree. Throws `FarmError` `tree.directory` if it cannot be opened, `tree.root` if this process may not give files to other users,
  * `tree.births` if the file system cannot tell a file from an earlier one with the same inode number, and `journal.damaged`.
@@ -56,7 +61,7 @@ export function openDiskTree(options: DiskTreeOptions): DiskTree {
 /** Does the work of `openDiskTree` in steps. */
 export function* openingDiskTree(options: DiskTreeOptions): Steps<DiskTree> {
   const { directory, log } = options;
-  if (options.unprivileged !== true && process.geteuid?.() !== 0 && !mayGiveFiles()) {
+  if (options.unprivileged !== true && !mayShare()) {
     throw new FarmError(
       'tree.root',
       `${directory} can be shared by root only: its files get the owners that the nodes say`,
