@@ -34,7 +34,7 @@ const floors = [
   ['farm'],
   ['backup'],
   ['cli'],
-  ['cli/nodes', 'cli/images', 'cli/files', 'cli/server', 'cli/lab', 'cli/help'],
+  ['cli/nodes', 'cli/people', 'cli/images', 'cli/files', 'cli/server', 'cli/lab', 'cli/help'],
   ['cli/commands.ts'],
   ['cli/main.ts'],
 ];

@@ -1,5 +1,5 @@
 // Adds, changes, renames and removes nodes in the text of farm.yaml, and leaves everything else as it is, to the letter.
-import { type Document, isMap, isNode, isScalar, parse, parseDocument, Scalar, visit } from 'yaml';
+import { type Document, isMap, isScalar, parse, parseDocument, Scalar, visit } from 'yaml';
 import type { Ipv4, Mac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { AliasError, keepSpelling, plainValue } from '../../base/yaml-value.ts';
@@ -7,6 +7,7 @@ import { cardsOf, type NodeIdentity, type RelayPort } from '../config/farm.ts';
 import { bytesText, clientIdText } from '../config/identifiers.ts';
 import { readNodeLines } from '../config/node-lines.ts';
 import { keepVarsSpelling } from '../config/vars.ts';
+import { editEntries, entryPlaces, insertEntries, keyOf, linesBelow, type Place, rewritten } from './map-text.ts';
 
 /** A new node, with all values that farm.yaml is to have for it. */
 export interface NodeEntry extends NodeIdentity {
@@ -21,27 +22,9 @@ export interface NodeEntry extends NodeIdentity {
 export function insertNodes(text: string, entries: readonly NodeEntry[]): string {
   if (entries.length === 0) return text;
   const lines = entries.map(entryText);
-  const newline = text.includes('\r\n') ? '\r\n' : '\n';
-  const block = (indent: string): string => lines.map((line) => `${newline}${indent}${line}`).join('');
   const quick = readNodeLines(text);
-  if (quick !== undefined) return `${text.slice(0, quick.end)}${block(quick.indent)}${text.slice(quick.end)}`;
-  const nodes = parseDocument(text, { uniqueKeys: false }).get('nodes', true);
-  if (isMap(nodes) && nodes.range && nodes.items.length > 0) {
-    const last = nodes.items.at(-1)?.value;
-    const end = text.slice(0, isNode(last) && last.range ? last.range[1] : nodes.range[1]).trimEnd().length; // a map in lines of its own ends with a line break
-    if (nodes.flow) return `${text.slice(0, end)}, ${lines.join(', ')}${text.slice(end)}`;
-    const indent = nodes.range[0] - 1 - text.lastIndexOf('\n', nodes.range[0] - 1);
-    const at = lineEnd(text, end);
-    return `${text.slice(0, at)}${block(' '.repeat(indent))}${text.slice(at)}`;
-  }
-  if (isNode(nodes) && nodes.range) {
-    const [start, end] = nodes.range;
-    const at = lineEnd(text, end);
-    // An empty `nodes:` has no value to replace, and the blank before a comment has to stay.
-    const before = start === end ? text.slice(0, start) : text.slice(0, start).trimEnd();
-    return `${before}${text.slice(end, at)}${block('  ')}${text.slice(at)}`;
-  }
-  return `${text.replace(/\r?\n?$/, newline)}${newline}nodes:${block('  ')}${newline}`;
+  if (quick === undefined) return insertEntries(text, 'nodes', lines);
+  return `${text.slice(0, quick.end)}${linesBelow(text, quick.indent, lines)}${text.slice(quick.end)}`;
 }
 
 function entryText({ name, id, clientId, uuid, relayPort, address, profile, tags = [], ...cards }: NodeEntry): string {
@@ -78,12 +61,6 @@ export function wordText(word: string): string {
 /** Returns true for a word that stays text without quotes, in YAML 1.2 and for readers of YAML 1.1, which know more numbers: 1_000, 12:30. */
 function isPlainText(word: string): boolean {
   return /^[a-z][\w-]*\d$/i.test(word) || (['1.1', '1.2'] as const).every((version) => parse(word, { version, logLevel: 'silent' }) === word);
-}
-
-/** The part of the text that a node's lines take: from the indentation of the first line to the end of the last, without its line break. */
-interface Place {
-  readonly start: number;
-  readonly end: number;
 }
 
 /** New values of a node by their keys in farm.yaml, or by paths such as `vars.room`; `undefined` removes the key. */
@@ -137,12 +114,6 @@ function quoteIfNeeded(scalar: Scalar, always: boolean): void {
   if (typeof scalar.value === 'string' && /^[\w.:+-]+$/.test(scalar.value) && !isPlainText(scalar.value)) scalar.type = 'QUOTE_DOUBLE';
 }
 
-/** Returns the key of a document with one key. A node that is called 7 has a number there if the name stands without quotes. */
-function keyOf({ contents }: Document): unknown {
-  const key = isMap(contents) ? contents.items[0]?.key : undefined;
-  return isScalar(key) ? key.value : undefined;
-}
-
 /** Returns `text` with other names for nodes. `names` has the new name by the present one. */
 export function renameNodes(text: string, names: ReadonlyMap<string, string>): string {
   return edited(text, [...names.keys()], (block, name) => {
@@ -168,62 +139,21 @@ function edited(text: string, names: readonly string[], edit: (block: string, na
     if (place === undefined) throw new FarmError('nodes.missing', `farm.yaml has no node ${name}`, 'farm node list shows all');
     return { name, ...place };
   });
-  let done = '';
-  let at = 0;
-  for (const { name, start, end } of found.sort((a, b) => a.start - b.start)) {
-    done += text.slice(at, start);
-    const block = edit(text.slice(start, end), name);
-    at = end;
-    if (block !== undefined) done += block;
-    else if (text.startsWith('\r\n', at)) at += 2;
-    else if (text.startsWith('\n', at)) at += 1;
-  }
-  return done + text.slice(at);
+  return editEntries(text, found, edit);
 }
 
 function placesOf(text: string): ReadonlyMap<string, Place> {
   const quick = readNodeLines(text);
   if (quick !== undefined) return quick.places;
-  const nodes = parseDocument(text, { uniqueKeys: false }).get('nodes', true);
-  if (!isMap(nodes)) return new Map();
-  if (nodes.flow === true && nodes.items.length > 0) {
+  const places = entryPlaces(text, 'nodes');
+  if (places === undefined) {
     throw new FarmError(
       'nodes.flow',
       'the nodes of farm.yaml stand in braces, all in one value',
       'write them in lines of their own: nodes:, and below it n1: { ... }',
     );
   }
-  return new Map(
-    nodes.items.map(({ key, value }): [string, Place] => {
-      const first = isNode(key) && key.range ? key.range[0] : 0;
-      // A map in lines of its own ends behind its line break, and may have comments of the next node behind that.
-      const last = isNode(value) && value.range ? text.slice(0, value.range[1]).trimEnd().length : first;
-      return [String(isScalar(key) ? key.value : key), { start: text.lastIndexOf('\n', first) + 1, end: lineEnd(text, last) }];
-    }),
-  );
-}
-
-function lineEnd(text: string, from: number): number {
-  const newline = text.indexOf('\n', from);
-  if (newline < 0) return text.length;
-  return text[newline - 1] === '\r' ? newline - 1 : newline;
-}
-
-function rewritten(block: string, change: (document: Document) => void): string {
-  const indent = /^ */.exec(block)?.[0] ?? '';
-  const document = parseDocument(block);
-  change(document);
-  const newline = block.includes('\r\n') ? '\r\n' : '\n';
-  return document
-    .toString({ lineWidth: 0, flowCollectionPadding: true, verifyAliasOrder: false }) // an alias's anchor may stand at another node
-    .trimEnd()
-    .split('\n')
-    .map((line) => (line === '' ? line : indent + line))
-    .join(newline)
-    .replace(/\\udc([89a-f][0-9a-f])/g, (escaped, byte: string) =>
-      // The YAML library writes a byte that is no UTF-8 as an escape if it stands in double quotes: see keptText.
-      /\p{Surrogate}/u.test(block) ? String.fromCharCode(0xdc00 + Number.parseInt(byte, 16)) : escaped,
-    );
+  return places;
 }
 
 /** Keys whose values are text or lists of text: 007 and 1e3 are no numbers there. */

@@ -19,7 +19,8 @@ const headings: Readonly<Record<Column, RegExp>> = {
   associations: /^associations$/,
 };
 
-function wordOf(heading: string): string {
+/** Returns a heading in small letters, without accents, blanks and signs. */
+export function wordOf(heading: string): string {
   return heading
     .toLowerCase()
     .normalize('NFD')

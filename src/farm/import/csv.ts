@@ -5,12 +5,11 @@ import { columnsByValues, hasCard } from './headless.ts';
 import { type Imported, invalid, MachineList } from './imported.ts';
 import { addRow } from './row.ts';
 
-const separators = [',', ';', '\t', '|'] as const;
+export const separators = [',', ';', '\t', '|'] as const;
 
 export function importCsv(text: string, source: string): Imported {
   const lines = linesOf(text);
-  // Excel takes the separator from such a line, and writes none itself.
-  const said = /^"?sep=([^\w"])"?\s*$/i.exec(lines[0] ?? '')?.[1];
+  const said = saidSeparator(lines);
   const heading = findHeading(lines, said === undefined ? separators : [said]);
   if (heading === undefined) return importHeadless(lines, source);
   const [first, ...rows] = rowsFrom(lines, heading, source);
@@ -26,6 +25,11 @@ export function importCsv(text: string, source: string): Imported {
     else addRow(list, row, columns, source);
   }
   return list;
+}
+
+/** Returns the separator of a first line `sep=;`. Excel takes it from there, and writes no such line itself. */
+export function saidSeparator(lines: readonly string[]): string | undefined {
+  return /^"?sep=([^\w"])"?\s*$/i.exec(lines[0] ?? '')?.[1];
 }
 
 function importHeadless(lines: readonly string[], source: string): Imported {
@@ -54,12 +58,12 @@ function isTitle(line: string): boolean {
   return others.length === 0 && !hasCard(cell) && !/(?:\w\w[:-]){3}|[0-9a-f]{10}/i.test(cell);
 }
 
-function rowsFrom(lines: readonly string[], start: Heading, source: string): readonly Row[] {
+export function rowsFrom(lines: readonly string[], start: Heading, source: string): readonly Row[] {
   return csvRows(lines.slice(start.index).join('\n'), start, source);
 }
 
 /** Returns false for a comment, an empty row, and the rule below a heading. */
-function hasValues({ cells }: Row): boolean {
+export function hasValues({ cells }: Row): boolean {
   return cells[0]?.trimStart().startsWith('#') !== true && !cells.every((cell) => /^[\s:+=-]*$/.test(cell));
 }
 
@@ -68,6 +72,6 @@ export function hasHeading(text: string): boolean {
   return findHeading(linesOf(text), separators) !== undefined;
 }
 
-function linesOf(text: string): readonly string[] {
+export function linesOf(text: string): readonly string[] {
   return text.replace(/^\ufeff/, '').split(/\r?\n/);
 }

@@ -1,0 +1,76 @@
+// Adds and removes users in the text of farm.yaml, and sets their passwords. Everything else stays as it is.
+import { Scalar } from 'yaml';
+import { nearest } from '../../base/complaints.ts';
+import { FarmError } from '../../base/errors.ts';
+import { editEntries, entryPlaces, insertEntries, keyOf, rewritten } from './map-text.ts';
+import { wordText } from './nodes-text.ts';
+
+/** A new user, with the values that farm.yaml is to have. Undefined stands for the default. */
+export interface UserEntry {
+  readonly name: string;
+  readonly uid: number;
+  readonly group: string | undefined;
+  readonly fullName: string | undefined;
+  readonly home: string | undefined;
+  readonly shell: string | undefined;
+  readonly groups: readonly string[];
+  readonly sshKeys: readonly string[];
+  /** The password's hash. */
+  readonly password: string | undefined;
+}
+
+/** Returns `text`, a farm.yaml without errors, with one line for each of `users` behind the last user. */
+export function insertUsers(text: string, users: readonly UserEntry[]): string {
+  return users.length === 0 ? text : insertEntries(text, 'users', users.map(entryText));
+}
+
+function entryText({ name, uid, group, fullName, home, shell, groups, sshKeys, password }: UserEntry): string {
+  const fields = [
+    `uid: ${uid}`,
+    ...(group === undefined ? [] : [`group: ${wordText(group)}`]),
+    ...(fullName === undefined ? [] : [`full_name: ${JSON.stringify(fullName)}`]),
+    ...(home === undefined ? [] : [`home: ${home}`]),
+    ...(shell === undefined ? [] : [`shell: ${shell}`]),
+    ...(groups.length === 0 ? [] : [`groups: [${groups.map(wordText).join(', ')}]`]),
+    ...(sshKeys.length === 0 ? [] : [`ssh_keys: [${sshKeys.map((key) => JSON.stringify(key)).join(', ')}]`]),
+    ...(password === undefined ? [] : [`password: ${JSON.stringify(password)}`]),
+  ];
+  return `${wordText(name)}: { ${fields.join(', ')} }`;
+}
+
+/** Returns `text` with other hashes for the users of `hashes`; undefined takes the password away. Throws `users.missing`, `users.flow`. */
+export function setPasswords(text: string, hashes: ReadonlyMap<string, string | undefined>): string {
+  return edited(text, [...hashes.keys()], (block, name) =>
+    rewritten(block, (document) => {
+      const path = [keyOf(document) ?? name, 'password'];
+      const hash = hashes.get(name);
+      if (hash === undefined) document.deleteIn(path);
+      // A plain value keeps the quotes and the comment that stand there.
+      else document.setIn(path, document.hasIn(path) ? hash : Object.assign(new Scalar(hash), { type: Scalar.QUOTE_DOUBLE }));
+    }),
+  );
+}
+
+/** Returns `text` without these users. Comments in lines of their own stay. Throws `users.missing`, `users.flow`. */
+export function removeUsers(text: string, names: readonly string[]): string {
+  return edited(text, [...new Set(names)], () => undefined);
+}
+
+function edited(text: string, names: readonly string[], edit: (block: string, name: string) => string | undefined): string {
+  const places = entryPlaces(text, 'users');
+  if (places === undefined) {
+    throw new FarmError(
+      'users.flow',
+      'the users of farm.yaml stand in braces, all in one value',
+      'write them in lines of their own: users:, and below it ann: { ... }',
+    );
+  }
+  const missing = names.filter((name) => !places.has(name));
+  if (missing.length > 0) {
+    const lines = missing.map((name) => `farm.yaml has no user ${name.replace(/[\p{Cc}\p{Cf}]/gu, '?')}${nearest(name, [...places.keys()])}`);
+    throw new FarmError('users.missing', lines.join('\n'), 'nothing was changed; farm user list shows all, and users of this server are changed on it');
+  }
+  const wanted = new Set(names);
+  const found = [...places].filter(([name]) => wanted.has(name)).map(([name, place]) => ({ name, ...place }));
+  return editEntries(text, found, edit);
+}

@@ -1,0 +1,41 @@
+// Writes new users into farm.yaml: all of them, or none.
+import { parseFarm } from '../config/config.ts';
+import { type EditedConfig, editConfig } from '../edit/edit-config.ts';
+import { insertUsers } from '../edit/users-text.ts';
+import { hashPassword } from './passwords.ts';
+import type { Person, Secret } from './person.ts';
+import { planUsers, type UsersPlan } from './plan-users.ts';
+import { takenAccounts } from './taken-accounts.ts';
+
+export interface AddedUsers extends EditedConfig, UsersPlan {}
+
+/**
+ * Adds people to the farm. `secretOf` is asked for the password of each new user who comes without one: after everything else has been found right, and before
+ * farm.yaml is locked, because a person may have to type. Throws `users.invalid`, and as `editConfig`.
+ */
+export async function addUsers(
+  directory: string,
+  people: readonly Person[],
+  secretOf: (person: Person) => Promise<Secret>,
+  dryRun: boolean,
+): Promise<AddedUsers> {
+  const hashes = new Map<Person, string | undefined>();
+  const edit = async (isTrial: boolean): Promise<AddedUsers> => {
+    let plan: UsersPlan = { added: [], known: [], notes: [] };
+    const change = (text: string): string => {
+      plan = planUsers(people, takenAccounts(parseFarm(text, directory)));
+      const entries = plan.added.map(({ person, entry }) => ({ ...entry, password: hashes.get(person) }));
+      return insertUsers(text, entries);
+    };
+    const edited = await editConfig(directory, change, isTrial);
+    return { ...edited, ...plan };
+  };
+  for (const { person } of (await edit(true)).added) hashes.set(person, hashOf(person.secret ?? (await secretOf(person))));
+  return await edit(dryRun);
+}
+
+/** Returns the value of `password` in farm.yaml. */
+export function hashOf(secret: Secret): string | undefined {
+  if (secret.kind === 'none') return undefined;
+  return secret.kind === 'hash' ? secret.hash : hashPassword(secret.text);
+}

@@ -1,0 +1,93 @@
+// Reads people from a table as spreadsheets and school programs write it (RFC 4180), with its columns in any order.
+import { FarmError } from '../../base/errors.ts';
+import { type Heading, wordOf } from '../import/columns.ts';
+import { hasValues, linesOf, rowsFrom, saidSeparator, separators } from '../import/csv.ts';
+import type { Row } from '../import/csv-rows.ts';
+import { fullNameOf, splitName } from './login-names.ts';
+import { filled, type People, type Person } from './person.ts';
+
+const columns = ['login', 'given', 'family', 'name', 'uid', 'password', 'groups'] as const;
+type Column = (typeof columns)[number];
+
+/** Headings in small letters, without accents, blanks and signs. */
+const headings: Readonly<Record<Column, RegExp>> = {
+  login: /^(?:login(?:name)?|user(?:name)?|account|benutzer(?:name)?|anmeldename|identifiant|usuario)$/,
+  given: /^(?:first(?:name)?|givenname|forename|vornamen?|rufname|prenom|nombre)$/,
+  family: /^(?:last(?:name)?|surname|familyname|nachname|familienname|nomdefamille|apellidos?)$/,
+  name: /^(?:(?:full|display|student|pupil)?name|student|pupil|schuler(?:in)?|nom|eleve)$/,
+  uid: /^uid(?:number)?$/,
+  password: /^(?:password|passwort|kennwort|motdepasse|contrasena)$/,
+  groups: /^groups$/,
+};
+
+/** Lines in which the heading is looked for: a title, an empty line and a date may stand above it. */
+const headingWithin = 10;
+
+/** Throws `import.invalid` for a table that cannot be read at all. */
+export function readClassList(text: string, source: string): People {
+  const lines = linesOf(text);
+  const heading = findHeading(lines);
+  if (heading === undefined) return readNames(lines, source);
+  const [first, ...rows] = rowsFrom(lines, heading, source);
+  const names = first?.cells.map((cell) => cell.trim()) ?? [];
+  const found = names.map(columnOf).map((column, index, all) => (all.indexOf(column) === index ? column : undefined));
+  const ignored = names.filter((name, index) => found[index] === undefined && name !== '');
+  const people = rows
+    .filter(hasValues)
+    .filter(({ cells }) => !cells.every((cell, index) => cell.trim() === (names[index] ?? ''))) // joined lists repeat their heading
+    .map((row) => personOf(row, found, source));
+  return { people, notes: ignored.map((name) => `not imported: column ${name}`) };
+}
+
+function columnOf(heading: string): Column | undefined {
+  const word = wordOf(heading);
+  return columns.find((column) => headings[column].test(word));
+}
+
+/** Returns the line and the separator that give the most known columns. The tab is first, so that `Müller, Anna` is one cell in a table of one column. */
+function findHeading(lines: readonly string[]): Heading | undefined {
+  const said = saidSeparator(lines);
+  const [best] = lines
+    .slice(0, headingWithin)
+    .flatMap((line, index) =>
+      (said === undefined ? ['\t', ...separators] : [said]).map((separator) => {
+        const cells = line.replaceAll('"', '').split(separator).map(columnOf);
+        return { index, separator, width: cells.length, known: cells.filter((column) => column !== undefined) };
+      }),
+    )
+    .filter(({ known }) => known.some((column) => ['login', 'given', 'family', 'name'].includes(column)))
+    .sort((a, b) => b.known.length - a.known.length || b.width - a.width || a.index - b.index);
+  return best;
+}
+
+/** Reads a list without a heading, which has one name a line: with more cells nobody can tell which is the family name. */
+function readNames(lines: readonly string[], source: string): People {
+  if (lines.some((line) => !line.startsWith('#') && /[,;\t|]/.test(line.replace(/^\s*"[^"]*"\s*$/, '')))) throw noHeading(source);
+  const rows = rowsFrom(lines, { index: 0, separator: '\t' }, source).filter(hasValues);
+  return { people: rows.map((row) => personOf(row, ['name'], source)), notes: [`${source} has no heading: each line is read as a person's name`] };
+}
+
+function noHeading(source: string): FarmError {
+  const hint = 'write one above the people, such as: first name,last name (or name, or login); nothing was imported';
+  return new FarmError('import.invalid', `${source}:1: no heading says which column has the names`, hint);
+}
+
+function personOf({ line, cells }: Row, found: readonly (Column | undefined)[], source: string): Person {
+  const cell = (column: Column): string | undefined => filled(cells[found.indexOf(column)]);
+  // Beside a column of given names, `Name` is the family name.
+  const family = found.includes('family') ? cell('family') : cell('name');
+  const isSplit = found.includes('given') || !found.includes('name');
+  const parts = isSplit ? { given: cell('given') ?? '', family: family ?? '' } : splitName(cell('name') ?? '');
+  const password = cell('password');
+  const isWide = cells.slice(found.length).some((each) => each.trim() !== '');
+  return {
+    place: `${source}:${line}`,
+    login: cell('login')?.toLowerCase(),
+    fullName: filled(fullNameOf(parts)),
+    parts,
+    uid: cell('uid'),
+    groups: cell('groups')?.match(/[^\s,;|]+/g) ?? [],
+    secret: password === undefined ? undefined : { kind: 'plain', text: password },
+    faults: isWide ? [{ says: 'the line has more cells than the heading', remedy: 'put a cell with a comma or semicolon in quotes' }] : [],
+  };
+}

@@ -1,0 +1,106 @@
+// Reads people from the export of a directory service: LDIF (RFC 2849), with the attributes of RFC 2307 and RFC 2798.
+import { splitName } from './login-names.ts';
+import { expiringSecret, type Fault, filled, hashSecret, isSystemId, type People, type Person, type Secret } from './person.ts';
+
+interface Entry {
+  readonly place: string;
+  /** The values by the attribute's name in small letters. */
+  readonly values: Map<string, string[]>;
+}
+
+const personClass = /^(?:posixaccount|inetorgperson|organizationalperson|person|user)$/i;
+
+export function readLdif(text: string, source: string): People {
+  const notes: string[] = [];
+  const people: Person[] = [];
+  const { entries, damaged } = entriesOf(text, source);
+  let others = 0;
+  // The first line `version: 1` and the last lines of ldapsearch are no entries.
+  for (const entry of entries.filter(({ values }) => values.has('dn'))) {
+    if (isPerson(entry)) people.push(personOf(entry, notes));
+    else others++;
+  }
+  return { people: [...people, ...damaged], notes: others === 0 ? notes : [`not imported: groups and other entries that are no people (${others})`, ...notes] };
+}
+
+function isPerson({ values }: Entry): boolean {
+  const classes = values.get('objectclass') ?? [];
+  if (classes.some((name) => /^computer$/i.test(name)) || isSystemId(values.get('uidnumber')?.[0] ?? '')) return false;
+  if (values.get('changetype')?.some((type) => type !== 'add') === true) return false;
+  return values.has('uid') || classes.some((name) => personClass.test(name));
+}
+
+function entriesOf(text: string, source: string): { readonly entries: readonly Entry[]; readonly damaged: readonly Person[] } {
+  const entries: Entry[] = [];
+  const damaged: Person[] = [];
+  let entry: Entry | undefined;
+  for (const { number, line } of unfolded(text)) {
+    if (line === '') entry = undefined;
+    if (line === '' || line === '-' || line.startsWith('#')) continue;
+    const place = `${source}:${number}`;
+    const [, name, mark, value = ''] = /^([\w.-]+)(?:;[\w;=-]+)?:([:<]?) *(.*)$/s.exec(line) ?? [];
+    const fault = faultOf(name, mark, value);
+    if (fault !== undefined) damaged.push({ place, faults: [fault] });
+    // `:<` names a file or an address with the value, such as a photo: it is not fetched.
+    if (name === undefined || fault !== undefined || mark === '<') continue;
+    if (entry === undefined) {
+      entry = { place, values: new Map() };
+      entries.push(entry);
+    }
+    const values = entry.values.get(name.toLowerCase()) ?? [];
+    values.push(mark === ':' ? Buffer.from(value, 'base64').toString() : value);
+    entry.values.set(name.toLowerCase(), values);
+  }
+  return { entries, damaged };
+}
+
+function faultOf(name: string | undefined, mark: string | undefined, value: string): Fault | undefined {
+  if (name === undefined)
+    return { says: 'the line is no attribute with a value', remedy: 'write it as name: value, or begin it with a blank if it continues the line above' };
+  return mark === ':' && !/^[A-Za-z0-9+/]*={0,2}\s*$/.test(value)
+    ? { says: `the value of ${name} is no base 64`, remedy: 'write one colon before plain text' }
+    : undefined;
+}
+
+/** Joins each line that begins with a blank to the line above. */
+function unfolded(text: string): readonly { readonly number: number; readonly line: string }[] {
+  const lines: { readonly number: number; line: string }[] = [];
+  for (const [index, line] of text.split('\n').entries()) {
+    const above = lines.at(-1);
+    if (line.startsWith(' ') && above !== undefined && above.line !== '') above.line += line.slice(1);
+    else lines.push({ number: index + 1, line: line.trim() === '' ? '' : line });
+  }
+  return lines;
+}
+
+function personOf({ place, values }: Entry, notes: string[]): Person {
+  const first = (name: string): string | undefined => filled(values.get(name)?.[0]);
+  const login = first('uid') ?? first('samaccountname')?.toLowerCase();
+  const [given, family] = [first('givenname'), first('sn')];
+  const fullName = first('displayname') ?? (given !== undefined && family !== undefined ? `${given} ${family}` : first('cn'));
+  const who = `${place}: ${login ?? fullName ?? 'the entry'}`;
+  const expires = Number(first('shadowexpire') ?? -1) >= 0;
+  // Bit 2 of Active Directory's userAccountControl is ACCOUNTDISABLE.
+  const isLocked = values.has('pwdaccountlockedtime') || /^true$/i.test(first('nsaccountlock') ?? '') || (Number(first('useraccountcontrol')) & 2) !== 0;
+  const password = isLocked ? '{CRYPT}!' : first('userpassword');
+  return {
+    place,
+    login,
+    fullName,
+    parts: given !== undefined && family !== undefined ? { given, family } : splitName(fullName ?? ''),
+    uid: first('uidnumber'),
+    gid: first('gidnumber'),
+    // Active Directory has a Windows share in homeDirectory.
+    home: first('unixhomedirectory') ?? (values.has('samaccountname') ? undefined : first('homedirectory')),
+    shell: first('loginshell'),
+    sshKeys: values.get('sshpublickey')?.map((key) => key.trim()),
+    secret: expires ? expiringSecret(who, notes) : secretOf(who, password, notes),
+  };
+}
+
+/** Reads `{SCHEME}hash`, or a password that is stored as it is: RFC 2307 5.3. */
+function secretOf(who: string, password: string | undefined, notes: string[]): Secret | undefined {
+  if (password === undefined) return undefined;
+  if (/^\{[\w.-]+\}/.test(password) || /^(?:[!*]+$|!*\$\w+\$)/.test(password)) return hashSecret(password.replace(/^\{crypt\}/i, ''), who, notes);
+  return { kind: 'plain', text: password };
+}

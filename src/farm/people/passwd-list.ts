@@ -1,0 +1,47 @@
+// Reads people from the texts of passwd(5) and shadow(5).
+import { expiringSecret, filled, hashSecret, isSystemId, type People, type Person, type Secret } from './person.ts';
+
+/** The text of a file, and its name for messages. */
+export interface NamedText {
+  readonly text: string;
+  readonly source: string;
+}
+
+export function readPasswd(passwd: NamedText, shadow: NamedText | undefined): People {
+  const notes: string[] = [];
+  const people: Person[] = [];
+  const secrets = new Map<string, readonly string[]>();
+  for (const { place, fields } of shadow === undefined ? [] : records(shadow)) {
+    if (fields.length === 9) secrets.set(fields[0] ?? '', fields);
+    else people.push(damaged(place, fields.length, 'the nine of shadow(5)'));
+  }
+  let system = 0;
+  for (const { place, fields } of records(passwd)) {
+    const [login = '', password = '', uid = '', gid, gecos = '', home, shell] = fields;
+    if (fields.length !== 7) people.push(damaged(place, fields.length, 'the seven of passwd(5)'));
+    else if (isSystemId(uid)) system++;
+    else {
+      const secret = secretOf(`${place}: ${login}`, password, secrets.get(login), notes);
+      people.push({ place, login, uid, gid, fullName: filled(gecos.split(',')[0]), home: filled(home), shell: filled(shell) ?? '/bin/sh', secret });
+    }
+  }
+  return { people, notes: system === 0 ? notes : [`not imported: accounts of the system (${system})`, ...notes] };
+}
+
+/** Returns the lines with their fields, without comments and the lines of NIS, which begin with + or -. */
+function records({ text, source }: NamedText): readonly { readonly place: string; readonly fields: readonly string[] }[] {
+  return text.split('\n').flatMap((line, index) => (/^\s*(?:[#+-]|$)/.test(line) ? [] : [{ place: `${source}:${index + 1}`, fields: line.split(':') }]));
+}
+
+/** The line is not quoted: it may have a hash. */
+function damaged(place: string, count: number, wanted: string): Person {
+  return { place, faults: [{ says: `the line has ${count} fields between colons, not ${wanted}`, remedy: 'correct or remove it' }] };
+}
+
+function secretOf(who: string, password: string, shadow: readonly string[] | undefined, notes: string[]): Secret | undefined {
+  // `x` and `*` say that the hash is kept elsewhere.
+  if (shadow === undefined) return /^[x*]?$/.test(password) ? undefined : hashSecret(password, who, notes);
+  const [, hash = '', , , , , , expires = ''] = shadow;
+  if (expires !== '') return expiringSecret(who, notes);
+  return hash === '' ? undefined : hashSecret(hash, who, notes);
+}

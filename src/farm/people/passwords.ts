@@ -1,0 +1,70 @@
+// Makes passwords for people, and their hashes for crypt(3): sha512crypt of crypt(5), after "Unix crypt using SHA-256 and SHA-512".
+import { createHash, randomInt } from 'node:crypto';
+
+/** The digits of crypt(5)'s base 64, and the letters of its salts. */
+const digits = './0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
+/** The default of the method, which a hash does not name. */
+const rounds = 5000;
+/** Most bytes of a password: libxcrypt refuses 512, and PAM cuts what is longer. */
+const bytesMax = 256;
+
+/** Characters that nobody reads as others (no l, 1, i, o, 0), without y and z, which keyboards swap. */
+const readable = 'abcdefghjkmnpqrstuvwx23456789';
+/** Twelve of them are 58 bits. */
+const madeLength = 12;
+
+export function makePassword(): string {
+  return randomText(readable, madeLength);
+}
+
+function randomText(letters: string, length: number): string {
+  return Array.from({ length }, () => letters[randomInt(letters.length)]).join('');
+}
+
+/** Returns the reason why nobody could log in with this password, or undefined. The reason never quotes it. */
+export function passwordFault(password: string): string | undefined {
+  if (password === '') return 'the password is empty';
+  if (/[\p{Cc}\ufffd]/u.test(password)) return 'the password has a character that cannot be typed at a login';
+  return Buffer.byteLength(password) > bytesMax ? `the password is longer than ${bytesMax} bytes` : undefined;
+}
+
+/** Returns true for a hash of a method that Debian's crypt(3) knows and farm.yaml takes. */
+export function isUsableHash(hash: string): boolean {
+  return /^\$(?:[1567y]|gy|2[aby])\$[!-9;-~]{8,400}$/.test(hash);
+}
+
+/** Returns `$6$SALT$HASH`. The salt has at most 16 of crypt's digits. */
+export function hashPassword(password: string, salt = randomText(digits, 16)): string {
+  const key = Buffer.from(password);
+  const saltBytes = Buffer.from(salt);
+  const alternate = sha512([key, saltBytes, key]);
+  const byLength: Buffer[] = [];
+  for (let bits = key.length; bits > 0; bits >>= 1) byLength.push(bits & 1 ? alternate : key);
+  let sum = sha512([key, saltBytes, Buffer.alloc(key.length, alternate), ...byLength]);
+  const keyMix = Buffer.alloc(key.length, sha512(new Array(key.length).fill(key)));
+  const saltMix = Buffer.alloc(saltBytes.length, sha512(new Array(16 + sum.readUInt8(0)).fill(saltBytes)));
+  for (let round = 0; round < rounds; round++) {
+    const middle = [...(round % 3 === 0 ? [] : [saltMix]), ...(round % 7 === 0 ? [] : [keyMix])];
+    sum = sha512(round % 2 === 1 ? [keyMix, ...middle, sum] : [sum, ...middle, keyMix]);
+  }
+  return `$6$${salt}$${encoded(sum)}`;
+}
+
+function sha512(parts: readonly Buffer[]): Buffer {
+  return createHash('sha512').update(Buffer.concat(parts)).digest();
+}
+
+/** Writes 21 groups of three bytes, 21 apart and rotated by one more in each group, and then the last byte. */
+function encoded(sum: Buffer): string {
+  let text = '';
+  for (let group = 0; group < 21; group++) {
+    const byte = (place: number): number => sum.readUInt8(group + 21 * ((group + place) % 3));
+    text += base64((byte(0) << 16) | (byte(1) << 8) | byte(2), 4);
+  }
+  return text + base64(sum.readUInt8(63), 2);
+}
+
+/** Writes the lowest six bits first. */
+function base64(value: number, count: number): string {
+  return Array.from({ length: count }, (_, index) => digits[(value >> (6 * index)) & 63]).join('');
+}

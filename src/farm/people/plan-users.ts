@@ -1,0 +1,115 @@
+// Decides which people become users, with which login and number, and finds all reasons why some cannot. Pure.
+import { FarmError } from '../../base/errors.ts';
+import type { UserAccount } from '../config/accounts.ts';
+import type { UserEntry } from '../edit/users-text.ts';
+import { freeLogin, loginStem } from './login-names.ts';
+import type { Fault, Person } from './person.ts';
+import { personFaults } from './person-faults.ts';
+import { nextUid, type TakenAccounts } from './taken-accounts.ts';
+
+export interface UsersPlan {
+  readonly added: readonly { readonly person: Person; readonly entry: Omit<UserEntry, 'password'> }[];
+  /** Logins of the people of a list who are users already. They stay as they are. */
+  readonly known: readonly string[];
+  readonly notes: readonly string[];
+}
+
+/** Throws `users.invalid` with a line for each fault. */
+export function planUsers(people: readonly Person[], taken: TakenAccounts): UsersPlan {
+  const known = knownPeople(people, taken.users);
+  const fresh = people.filter((person) => !known.has(person));
+  const clashesOf = clashFinder(taken);
+  const complaints = fresh.flatMap((person) => [...personFaults(person, taken), ...clashesOf(person)].map((fault) => complaint(person, fault)));
+  if (complaints.length > 0) {
+    const { compare } = new Intl.Collator('en', { numeric: true });
+    throw new FarmError('users.invalid', complaints.sort(compare).join('\n'), 'nobody was added');
+  }
+  const accounts = [...taken.users, ...taken.groups].map(({ name }) => name);
+  const names = new Set([...accounts, ...taken.imageNames, ...taken.left.keys(), ...fresh.flatMap(({ login }) => login ?? [])]);
+  const gids = new Set(taken.groups.map(({ gid }) => gid));
+  let highest = fresh.reduce((most, { uid }) => Math.max(most, Number(uid ?? 0)), taken.highest);
+  const added = fresh.map((person): UsersPlan['added'][number] => {
+    const { login, parts = { given: '', family: '' }, fullName, home, shell, groups = [], sshKeys = [] } = person;
+    const name = login ?? freeLogin(loginStem(parts) ?? '', names);
+    names.add(name);
+    if (person.uid === undefined) highest = nextUid(highest, gids, taken.serverRange);
+    const chosen = { name, uid: Number(person.uid ?? highest), group: mainGroup(person, taken), groups: [...new Set(groups)] };
+    return {
+      person,
+      entry: { ...chosen, fullName, sshKeys, home: home === `/home/${name}` ? undefined : home, shell: shell === '/bin/bash' ? undefined : shell },
+    };
+  });
+  return { added, known: [...known.values()], notes: groupNotes(added) };
+}
+
+/** Finds the people of a list who are users: by login, unless number or name say that it is somebody else; without a login by their full name. */
+function knownPeople(people: readonly Person[], users: readonly UserAccount[]): ReadonlyMap<Person, string> {
+  const known = new Map<Person, string>();
+  const unclaimed = new Set(users);
+  const listed = people.filter(({ place, faults = [] }) => place !== undefined && faults.length === 0);
+  for (const person of [...listed.filter(({ login }) => login !== undefined), ...listed.filter(({ login }) => login === undefined)]) {
+    const user = [...unclaimed].find((each) => isSame(person, each));
+    if (user === undefined) continue;
+    known.set(person, user.name);
+    unclaimed.delete(user);
+  }
+  return known;
+}
+
+function isSame({ login, uid, fullName }: Person, user: UserAccount): boolean {
+  if ((login !== undefined && login !== user.name) || (uid !== undefined && Number(uid) !== user.uid)) return false;
+  if (login === undefined) return fullName !== undefined && fullName === user.fullName;
+  return uid !== undefined || fullName === undefined || user.fullName === undefined || fullName === user.fullName;
+}
+
+/** Returns a function that finds who has a person's login or number, among the taken ones and the people that it was called with before. */
+function clashFinder(taken: TakenAccounts): (person: Person) => readonly Fault[] {
+  const names = new Map<string, string>([
+    ...[...taken.imageNames].map((name) => [name, 'an account of the image'] as const),
+    ...taken.users.map(({ name, uid }) => [name, `the user with uid ${uid}`] as const),
+  ]);
+  const uids = new Map(taken.users.map(({ name, uid }) => [uid, name]));
+  return (person) => {
+    const { login, place = 'another person' } = person;
+    const uid = person.uid === undefined ? undefined : Number(person.uid);
+    const nameHolder = login === undefined ? undefined : names.get(login);
+    const uidHolder = uid === undefined ? undefined : uids.get(uid);
+    if (login !== undefined && nameHolder === undefined) names.set(login, place);
+    if (uid !== undefined && uidHolder === undefined && !Number.isNaN(uid)) uids.set(uid, place);
+    const faults = [
+      ...(nameHolder === undefined ? [] : [{ says: `the login belongs to ${nameHolder}`, remedy: 'choose another' }]),
+      ...(uidHolder === undefined ? [] : [{ says: `uid ${uid} belongs to ${uidHolder}`, remedy: 'choose another' }]),
+    ];
+    return faults.length > 0 ? faults : [...ownGroupFaults(person, uid, taken), ...leftHomeFaults(person, uid, taken)];
+  };
+}
+
+function ownGroupFaults(person: Person, uid: number | undefined, taken: TakenAccounts): readonly Fault[] {
+  const group = mainGroup(person, taken) === undefined ? taken.groups.find(({ name, gid }) => name === person.login || gid === uid) : undefined;
+  if (group === undefined) return [];
+  return [{ says: `the user's own group would have the name or number of group ${group.name} (gid ${group.gid})`, remedy: 'choose another login or uid' }];
+}
+
+/** A new person must not get the files of a removed one by chance. */
+function leftHomeFaults({ login = '', home = `/home/${login}` }: Person, uid: number | undefined, { left }: TakenAccounts): readonly Fault[] {
+  const owner = left.get(home.replace(/^\/home\//, ''));
+  if (owner === undefined || owner === uid) return [];
+  return [{ says: `shared${home} is there, with the files of uid ${owner}`, remedy: `give this user uid ${owner} to have them again, or move them away` }];
+}
+
+function mainGroup({ gid }: Person, { namedGroups }: TakenAccounts): string | undefined {
+  return gid === undefined ? undefined : namedGroups.find((group) => group.gid === Number(gid))?.name;
+}
+
+function groupNotes(added: UsersPlan['added']): readonly string[] {
+  const lost = added.flatMap(({ person: { gid }, entry }) => (gid === undefined || entry.group !== undefined || Number(gid) === entry.uid ? [] : [gid]));
+  return [...new Set(lost)].map((gid) => `gid ${gid} is not under \`groups\` in farm.yaml: its users get a main group of their own`);
+}
+
+function complaint({ place, login, fullName }: Person, { says, remedy }: Fault): string {
+  const parts = [place, (login ?? fullName)?.slice(0, 60), `${says}; ${remedy}`];
+  return parts
+    .filter((part) => part !== undefined && part !== '')
+    .join(': ')
+    .replace(/[\p{Cc}\p{Cf}]/gu, '?');
+}

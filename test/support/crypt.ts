@@ -1,0 +1,7 @@
+// Asks this system's crypt(3), through perl.
+import { execFileSync } from 'node:child_process';
+
+/** Returns `hash` itself if it is the hash of this password. */
+export function crypt(password: string, hash: string): string {
+  return execFileSync('perl', ['-e', 'print crypt($ARGV[0], $ARGV[1])', '--', password, hash], { encoding: 'utf8' });
+}
