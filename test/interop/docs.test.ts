@@ -25,7 +25,7 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^farm status --watch/, 'runs until stopped: test/interop/status-watch.test.ts'],
   [/^farm (ssh|power|log|ctl)\b/, 'needs nodes or a journal: test/cli/nodes/ssh.test.ts, test/interop/power.test.ts, test/cli/server/log.test.ts'],
   [/^farm init \/srv\//, 'writes into /srv: as the other pages do in a directory of their own'],
-  [/^farm unit (?:>|--sockets)/, 'writes into /etc: test/interop/unit.test.ts, socket-activation.test.ts'],
+  [/^farm unit .*--install/, 'writes into /etc: test/cli/server/unit-install.test.ts, test/interop/unit.test.ts, socket-activation.test.ts'],
   [/^farm nginx --out/, 'writes into /etc: test/interop/http-nginx.test.ts'],
   [/^farm (-C \S+ )?(backup|restore|verify|unit --backup|serve)\b/, 'needs another disk: test/interop/backup.test.ts'],
   [/^farm private (diff|wipe) n1/, 'needs what a node has written: test/interop/private-sync.test.ts'],

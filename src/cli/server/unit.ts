@@ -1,13 +1,15 @@
-// farm unit: prints or writes the systemd service of this farm, its socket units if wanted, or the timer of its backups.
-import { mkdirSync, realpathSync, writeFileSync } from 'node:fs';
+// farm unit: prints, writes or installs the systemd service of this farm, its socket units if wanted, or the timer of its backups.
+import { mkdirSync, realpathSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { backupUnits } from '../../farm/backup-units.ts';
 import { loadFarm } from '../../farm/config/config.ts';
+import { stateDirectory } from '../../farm/config/directory.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { socketUnits, type UnitFile } from '../../farm/socket-units.ts';
 import { unitText } from '../../farm/unit.ts';
+import { installUnits, unitsDirectory } from '../../farm/unit-install.ts';
 import { firstClosed, passer } from '../closed-directory.ts';
 import { farmDirectory } from '../options.ts';
 import { commandPath } from '../package.ts';
@@ -17,20 +19,23 @@ interface UnitOptions {
   readonly sockets?: boolean;
   readonly backup?: boolean;
   readonly out?: string;
+  readonly install?: boolean;
 }
 
 export function unitCommand(): Command {
   return new Command('unit')
-    .description('print a systemd service for this farm: farm unit > /etc/systemd/system/farm.service')
+    .description('print a systemd service for this farm, or install and start it')
     .option('--user <name>', 'run as this user, who owns the farm directory, with the capabilities that are needed', userArgument)
     .option('--sockets', 'also socket units: systemd opens the ports, and the server runs as a user without that right (default: farm)')
     .addOption(new Option('--backup', 'instead a timer that makes a backup each day, and its service').conflicts(['user', 'sockets']))
     .option('--out <dir>', 'write the units there, such as /etc/systemd/system, instead of printing them')
-    .action((options: UnitOptions, command: Command) => {
+    .option('--install', `write the units into ${unitsDirectory}, enable them and start them`)
+    .action(async (options: UnitOptions, command: Command) => {
       const farm = loadFarm(realpathSync(farmDirectory(command)));
       const program = [process.execPath, realpathSync(commandPath)];
       const units = options.backup === true ? backupUnits(farm, program) : serverUnits(farm, program, options);
-      if (options.out !== undefined) {
+      if (options.install === true) await install(farm, units, options);
+      else if (options.out !== undefined) {
         mkdirSync(options.out, { recursive: true });
         for (const unit of units) writeFileSync(join(options.out, unit.name), unit.text);
         for (const { name } of units) console.log(join(options.out, name));
@@ -39,12 +44,30 @@ export function unitCommand(): Command {
     });
 }
 
-/** Returns the service of `farm serve`, and its socket units if wanted. Throws `unit.closed`. */
+/** Returns the service of `farm serve`, and its socket units if wanted. Throws `unit.closed`, `unit.user`. */
 function serverUnits(farm: Farm, program: readonly string[], options: UnitOptions): readonly UnitFile[] {
   const sockets = options.sockets === true ? socketUnits(farm) : [];
   const user = options.user ?? (options.sockets === true ? 'farm' : undefined);
+  if (user !== undefined && options.install === true) refuseStranger(user, farm.directory);
   if (user !== undefined) refuseClosed(user, program, farm.directory);
   return [{ name: 'farm.service', text: unitText(farm, { program, user, sockets: sockets.map(({ name }) => name) }) }, ...sockets];
+}
+
+async function install({ directory }: Farm, units: readonly UnitFile[], options: UnitOptions): Promise<void> {
+  const { paths, started, without } = await installUnits(directory, units, options.out ?? unitsDirectory);
+  for (const path of paths) console.log(path);
+  for (const { name, why } of without) process.stderr.write(`${name} did not start, and the farm goes on without it: ${why}\n`);
+  console.log(`started, now and at every boot: ${started.join(', ')}`);
+  if (options.backup !== true) console.log('next: farm status, farm log --follow');
+}
+
+/** Refuses to install a service whose user does not exist, or does not own the farm. */
+function refuseStranger(user: string, farm: string): void {
+  const { uid } = passer(user);
+  const give = `in the farm's directory: chown ${user}: . && chown -R ${user}: farm.yaml images overlays state`;
+  if (uid === undefined) throw new FarmError('unit.user', `this machine has no user ${user}`, `useradd --system ${user}, and then ${give}`);
+  const foreign = [farm, stateDirectory(farm)].find((path) => uid !== 0 && statSync(path).uid !== uid);
+  if (foreign !== undefined) throw new FarmError('unit.user', `${foreign} does not belong to ${user}`, give);
 }
 
 /** Refuses a service that this user could not start. The farm's directory itself may still be given to the user later. */

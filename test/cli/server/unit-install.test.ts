@@ -1,0 +1,124 @@
+// Runs farm unit --install with a program in place of systemctl, and a directory in place of /etc/systemd/system.
+import { once } from 'node:events';
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { unitCommand } from '../../../src/cli/server/unit.ts';
+import { loadFarm } from '../../../src/farm/config/config.ts';
+import { socketUnits } from '../../../src/farm/socket-units.ts';
+import { installUnits } from '../../../src/farm/unit-install.ts';
+import { type Stand, standIn } from '../../support/on-path.ts';
+import { type Ran, runCommand } from '../../support/run-command.ts';
+
+let top = '';
+let systemctl: Stand;
+const units = (): string => join(top, 'units');
+const install = (...words: readonly string[]): Promise<Ran> => runCommand(unitCommand(), top, ['unit', '--install', '--out', units(), ...words]);
+const orders = (): readonly string[] => systemctl.calls().flatMap((words) => (words[0]?.startsWith('is-') === true ? [] : [words.join(' ')]));
+
+/** Sets what systemctl prints and ends with, by its arguments. */
+function answer(answers: Readonly<Record<string, readonly [string, number]>>): void {
+  const all = { 'is-system-running': ['degraded', 1], 'is-active farm.service': ['inactive', 3], ...answers };
+  writeFileSync(join(systemctl.directory, 'answers.json'), JSON.stringify(all));
+}
+
+async function whileServed(act: () => Promise<Ran>): Promise<Ran> {
+  const server = createServer((socket) => socket.destroy()).listen(join(top, 'state/control.sock'));
+  await once(server, 'listening');
+  return await act().finally(() => server.close());
+}
+
+beforeEach(() => {
+  top = realpathSync(mkdtempSync(join(tmpdir(), 'farm-install-')));
+  chmodSync(top, 0o755);
+  mkdirSync(join(top, 'state'));
+  writeFileSync(join(top, 'farm.yaml'), 'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n');
+  systemctl = standIn(
+    'systemctl',
+    "const [said, status] = require('./answers.json')[args.join(' ')] ?? ['', 0]; console.log(said); process.exitCode = status;",
+  );
+  answer({});
+});
+afterEach(() => {
+  systemctl.remove();
+  rmSync(top, { recursive: true });
+});
+
+describe('farm unit --install', () => {
+  it('writes the service that farm unit prints, enables it and starts it', async () => {
+    expect(await install()).toMatchObject({ status: 0, stdout: expect.stringContaining('at every boot: farm.service\n') });
+    expect(readFileSync(join(units(), 'farm.service'), 'utf8')).toBe((await runCommand(unitCommand(), top, ['unit'])).stdout);
+    expect(orders()).toEqual(['daemon-reload', 'enable farm.service', 'restart farm.service']);
+  });
+
+  it('restarts its own service the second time', async () => {
+    await install();
+    answer({ 'is-active farm.service': ['active', 0] });
+    expect((await whileServed(install)).status).toBe(0);
+  });
+
+  it('starts the timer of backups, and no backup', async () => {
+    await install('--backup');
+    expect(orders()).toEqual(['daemon-reload', 'enable farm-backup.timer', 'restart farm-backup.timer']);
+  });
+
+  it('starts sockets before the service, and goes on without the port mapper', async () => {
+    answer({ 'restart farm-portmap.socket': ['Job failed', 1] });
+    const { started, without } = await installUnits(top, [{ name: 'farm.service', text: '' }, ...socketUnits(loadFarm(top))], units());
+    expect(started).toEqual(['farm.socket', 'farm-ntp.socket', 'farm-dhcp-main.socket', 'farm.service']);
+    expect(without).toEqual([{ name: 'farm-portmap.socket', why: 'Job failed' }]);
+    expect(orders().map((order) => order.split(' ')[0])).toEqual(['daemon-reload', 'enable', 'stop', ...new Array(5).fill('restart')]);
+  });
+
+  it('says where to look if the service does not start', async () => {
+    answer({ 'restart farm.service': ['Job for farm.service failed', 1] });
+    expect(await install()).toMatchObject({ status: 2, stderr: expect.stringMatching(/Job for farm.service failed\n.*journalctl -u farm.service/) });
+  });
+});
+
+describe('farm unit --install changes nothing', () => {
+  function expectRefusal({ status, stderr }: Ran, complaint: string): void {
+    expect({ status, stderr, orders: orders() }).toEqual({ status: 2, stderr: expect.stringContaining(complaint), orders: [] });
+  }
+
+  it('without systemd', async () => {
+    answer({ 'is-system-running': ['offline', 1] });
+    expectRefusal(await install(), 'systemd does not run this machine (systemctl says: offline)');
+    expect(existsSync(units())).toBe(false);
+  });
+
+  it('while the farm is served by hand', async () => {
+    expectRefusal(await whileServed(install), 'end that with Ctrl-C');
+  });
+
+  it('while the service serves another farm', async () => {
+    answer({ 'is-active farm.service': ['active', 0] });
+    expectRefusal(await install(), 'serves another farm');
+  });
+
+  it.each([
+    ['[Service]\n', 'was not made by farm unit'],
+    ['# Made by: farm unit\nAssertPathExists=/srv/other/farm.yaml\n', 'belongs to the farm in /srv/other'],
+  ])('if the unit is %j', async (text, complaint) => {
+    mkdirSync(units());
+    writeFileSync(join(units(), 'farm.service'), text);
+    expectRefusal(await install(), complaint);
+    expect(readFileSync(join(units(), 'farm.service'), 'utf8')).toBe(text);
+  });
+
+  it('if the unit is masked', async () => {
+    mkdirSync(units());
+    // An empty file masks a unit, as a link to /dev/null does.
+    writeFileSync(join(units(), 'farm.service'), '');
+    expectRefusal(await install(), 'systemctl unmask farm.service');
+  });
+
+  it.each([
+    ['nobody', 'does not belong to nobody'],
+    ['no-such-user', 'useradd --system no-such-user'],
+  ])('for the user %s', async (user, complaint) => {
+    expectRefusal(await install('--user', user), complaint);
+  });
+});
