@@ -53,6 +53,8 @@ export const interopPackages = [
   'nginx-light',
   'ndisc6',
   'nfs-common',
+  'openssh-client',
+  'openssh-server',
   'openssh-sftp-server',
   'openssl',
   'procps',

@@ -19,6 +19,7 @@ const makers: Readonly<Record<string, () => Promise<() => Command>>> = {
   boot: async () => (await import('./nodes/boot.ts')).bootCommand,
   power: async () => (await import('./nodes/power.ts')).powerCommand,
   ssh: async () => (await import('./nodes/ssh.ts')).sshCommand,
+  cp: async () => (await import('./nodes/cp.ts')).cpCommand,
   leases: async () => (await import('./server/leases.ts')).leasesCommand,
   private: async () => (await import('./files/private.ts')).privateCommand,
   map: async () => (await import('./server/map.ts')).mapCommand,

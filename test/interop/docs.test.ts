@@ -23,7 +23,7 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^farm doctor/, 'finds no card eth1: test/interop/doctor.test.ts'],
   [/^farm add-node --discover/, 'waits for machines: test/farm/machines/register.test.ts and by hand'],
   [/^farm status --watch/, 'runs until stopped: test/interop/status-watch.test.ts'],
-  [/^farm (ssh|power|log|ctl)\b/, 'needs nodes or a journal: test/cli/nodes/ssh.test.ts, test/interop/power.test.ts, test/cli/server/log.test.ts'],
+  [/^farm (ssh|cp|power|log|ctl)\b/, 'needs nodes or a journal: test/interop/ssh.test.ts, test/interop/power.test.ts, test/cli/server/log.test.ts'],
   [/^farm init \/srv\//, 'writes into /srv: as the other pages do in a directory of their own'],
   [/^farm unit .*--install/, 'writes into /etc: test/cli/server/unit-install.test.ts, test/interop/unit.test.ts, socket-activation.test.ts'],
   [/^farm nginx --out/, 'writes into /etc: test/interop/http-nginx.test.ts'],

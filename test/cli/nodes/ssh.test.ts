@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { sshCommand } from '../../../src/cli/nodes/ssh.ts';
-import { foldOutputs } from '../../../src/farm/ssh.ts';
+import { foldOutputs } from '../../../src/farm/ssh/ssh.ts';
 import { standIn } from '../../support/on-path.ts';
 import { type Ran, runCommand } from '../../support/run-command.ts';
 
@@ -76,6 +76,7 @@ describe('farm ssh', () => {
   it('lists nodes that cannot be reached', async () => {
     const { stderr, status } = await farmSsh('n[1-3]', '--fold', '--', 'away');
     expect(stderr).toMatch(/^n\[1-3\]: No route to host\nn\[1-3\]: ssh failed\n {2}is the node up\?/);
+    expect(stderr).toContain("ssh has to know the node's host key itself, because the farm's key");
     expect(status).toBe(255);
   });
 

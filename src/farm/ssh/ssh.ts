@@ -1,16 +1,18 @@
 // Runs a command on many nodes at once by ssh(1), and collects their output and exit statuses.
 import { spawn } from 'node:child_process';
-import { FarmError, systemCode } from '../base/errors.ts';
-import { inParallel } from '../base/in-parallel.ts';
-import type { Node } from './config/farm.ts';
-import { foldNames } from './config/host-range.ts';
+import { FarmError, systemCode } from '../../base/errors.ts';
+import { inParallel } from '../../base/in-parallel.ts';
+import type { Node } from '../config/farm.ts';
+import { foldNames } from '../config/host-range.ts';
+import { hostKeyOptions, type KnownHosts } from './known-hosts.ts';
 
-export interface SshTerms {
+export interface Login {
   readonly user: string;
-  readonly words: readonly string[];
-  /** Path of the file with the nodes' host keys; undefined for the keys that the user's ssh knows. */
-  readonly knownHosts: string | undefined;
+  readonly knownHosts: KnownHosts;
 }
+
+/** Returns the program that does the work for a node. */
+export type NodeCall = (node: Pick<Node, 'name' | 'address'>) => { readonly program: 'ssh' | 'scp'; readonly args: readonly string[] };
 
 /** Exit status of ssh(1) if it could not reach the node. The command itself may end with it, too. */
 export const unreachable = 255;
@@ -18,13 +20,14 @@ export const unreachable = 255;
 /** Options that give up a node that is off, and a node that hangs after three questions without an answer. */
 const patience = ['-o', 'ConnectTimeout=10', '-o', 'ServerAliveInterval=10', '-o', 'ServerAliveCountMax=3'];
 
-/** Returns the arguments of ssh, without password prompt and terminal. With the farm's host keys ssh refuses another machine that has the node's address. */
-function sshArguments({ name, address }: Pick<Node, 'name' | 'address'>, { user, words, knownHosts }: SshTerms): readonly string[] {
-  const keys =
-    knownHosts === undefined
-      ? []
-      : ['-o', `UserKnownHostsFile="${knownHosts}"`, '-o', 'GlobalKnownHostsFile=none', '-o', 'StrictHostKeyChecking=yes', '-o', `HostKeyAlias=${name}`];
-  return ['-T', '-n', '-o', 'BatchMode=yes', '-o', 'LogLevel=ERROR', ...patience, ...keys, '-l', user, '--', address, ...words];
+/** Returns the options of ssh and scp, which ask no questions: a machine that has the node's address, but not its host key, is refused. */
+export function connectionOptions({ name }: Pick<Node, 'name'>, knownHosts: KnownHosts): readonly string[] {
+  return ['-o', 'BatchMode=yes', '-o', 'LogLevel=ERROR', ...patience, ...hostKeyOptions(name, knownHosts)];
+}
+
+/** The command has neither input nor a terminal. */
+export function sshCall(words: readonly string[], { user, knownHosts }: Login): NodeCall {
+  return (node) => ({ program: 'ssh', args: ['-T', '-n', ...connectionOptions(node, knownHosts), '-l', user, '--', node.address, ...words] });
 }
 
 export type Stream = 'stdout' | 'stderr';
@@ -47,27 +50,27 @@ const lineMax = 64 * 1024;
 /** Runs the command on all nodes. `onLine` gets each line as it comes; `signal` ends all ssh. Throws `program.missing`. */
 export function runOnNodes(
   nodes: readonly Node[],
-  terms: SshTerms,
+  call: NodeCall,
   atOnce: number,
   onLine: (node: string, line: SshLine) => void,
   signal: AbortSignal,
 ): Promise<readonly SshEnd[]> {
   return inParallel(nodes, atOnce, async (node) => ({
     node: node.name,
-    status: await runOn(sshArguments(node, terms), (line) => onLine(node.name, line), signal),
+    status: await runOn(call(node), (line) => onLine(node.name, line), signal),
   }));
 }
 
-function runOn(args: readonly string[], onLine: (line: SshLine) => void, signal: AbortSignal): Promise<number> {
+function runOn({ program, args }: ReturnType<NodeCall>, onLine: (line: SshLine) => void, signal: AbortSignal): Promise<number> {
   return new Promise((settle, reject) => {
     if (signal.aborted) return settle(unreachable);
-    const child = spawn('ssh', args, { stdio: ['ignore', 'pipe', 'pipe'] });
+    const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     const stop = (): void => void child.kill('SIGTERM');
     signal.addEventListener('abort', stop);
     const ends = (['stdout', 'stderr'] as const).map((stream) => lineCutter((text) => onLine({ stream, text }), child[stream]));
     child.on('error', (error) => {
       const hint = 'apt-get install openssh-client';
-      reject(systemCode(error) === 'ENOENT' ? new FarmError('program.missing', 'ssh is not installed', hint, error) : error);
+      reject(systemCode(error) === 'ENOENT' ? new FarmError('program.missing', `${program} is not installed`, hint, error) : error);
     });
     child.on('close', (code, ended) => {
       signal.removeEventListener('abort', stop);

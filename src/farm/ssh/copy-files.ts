@@ -1,0 +1,65 @@
+// Reads the arguments of `farm cp`, and makes the call of scp(1) for each node.
+import { lstatSync, statSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { FarmError } from '../../base/errors.ts';
+import type { Node } from '../config/farm.ts';
+import { connectionOptions, type Login, type NodeCall } from './ssh.ts';
+
+export type Copy =
+  | { readonly kind: 'to'; readonly nodes: string; readonly files: readonly string[]; readonly path: string }
+  | { readonly kind: 'from'; readonly nodes: string; readonly paths: readonly string[]; readonly directory: string };
+
+const forms = 'write farm cp FILE... NODES:PATH, or farm cp NODES:PATH... DIRECTORY; a file with a colon in its name as ./FILE';
+
+/** Splits NODES:PATH. As for scp, a slash before the first colon makes it a file of this machine. */
+function remote(word: string): { readonly nodes: string; readonly path: string } | undefined {
+  const [, nodes, path = ''] = /^([^/:]+):(.*)$/s.exec(word) ?? [];
+  return nodes === undefined ? undefined : { nodes, path };
+}
+
+/** Reads sources and target. Throws `usage`, and `copy.path` for paths of this machine that cannot be used. */
+export function readCopy(words: readonly string[], isRecursive: boolean): Copy {
+  const sources = words.slice(0, -1);
+  const last = words.at(-1) ?? '';
+  const target = remote(last);
+  const remotes = sources.flatMap((word) => remote(word) ?? []);
+  const [first] = remotes;
+  if (sources.length === 0) throw new FarmError('usage', 'name what is copied, and where to', forms);
+  if (target !== undefined && first === undefined) {
+    refuseUnfit(sources, isRecursive);
+    // scp takes an absolute path neither for an option nor for a host. A last `/.` stays: it means the directory's contents.
+    return { kind: 'to', ...target, files: sources.map((file) => (file.startsWith('/') ? file : `${process.cwd()}/${file}`)) };
+  }
+  if (target !== undefined || first === undefined || remotes.length < sources.length)
+    throw new FarmError('usage', 'one side has to be nodes, and the other this machine', forms);
+  if (remotes.some(({ nodes }) => nodes !== first.nodes)) throw new FarmError('usage', 'all paths have to be of the same nodes', forms);
+  if (statSync(last, { throwIfNoEntry: false })?.isDirectory() === false) {
+    throw new FarmError('copy.path', `${last} is no directory`, "name a directory: each node's files go into one below it, with the node's name");
+  }
+  return { kind: 'from', nodes: first.nodes, paths: remotes.map(({ path }) => path), directory: resolve(last) };
+}
+
+function refuseUnfit(files: readonly string[], isRecursive: boolean): void {
+  const faults = files.flatMap((file) => {
+    const stat = statSync(file, { throwIfNoEntry: false });
+    if (stat === undefined)
+      return [lstatSync(file, { throwIfNoEntry: false }) === undefined ? `there is no ${file}` : `${file} is a symlink that leads nowhere`];
+    return stat.isDirectory() && !isRecursive ? [`${file} is a directory, which needs -r`] : [];
+  });
+  if (faults.length > 0) throw new FarmError('copy.path', faults.join('\n'), 'nothing was copied');
+}
+
+/** Returns the directory that takes the files of a node. */
+export function nodeDirectory({ directory }: { readonly directory: string }, { name }: Pick<Node, 'name'>): string {
+  return join(directory, name);
+}
+
+/** Modes and times are kept on the way to nodes only: a node must not leave set-uid programs of root on the server. */
+export function copyCall(copy: Copy, login: Login, isRecursive: boolean): NodeCall {
+  return (node) => {
+    const there = (path: string): string => `${node.address}:${path}`;
+    const paths = copy.kind === 'to' ? [...copy.files, there(copy.path)] : [...copy.paths.map(there), nodeDirectory(copy, node)];
+    const flags = [...(copy.kind === 'to' ? ['-p'] : []), ...(isRecursive ? ['-r'] : [])];
+    return { program: 'scp', args: [...flags, ...connectionOptions(node, login.knownHosts), '-o', `User=${login.user}`, '--', ...paths] };
+  };
+}

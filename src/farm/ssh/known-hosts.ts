@@ -1,0 +1,46 @@
+// Tells ssh(1) and scp(1) the host keys of nodes, which are derived from the farm's secret: sshd(8), "SSH_KNOWN_HOSTS FILE FORMAT".
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { FarmError, systemCode } from '../../base/errors.ts';
+import { stateDirectory } from '../config/directory.ts';
+import type { Node } from '../config/farm.ts';
+import { readKey } from '../edit/key-file.ts';
+import { hostKeys } from '../published/host-keys.ts';
+
+export type KnownHosts =
+  /** A person's state/known_hosts, with keys by the nodes' names. No other keys count. */
+  | { readonly kind: 'written'; readonly path: string }
+  /** A file with the keys that farm gives to nodes, by their addresses. The user's own known_hosts counts, too: an overlay may have other keys. */
+  | { readonly kind: 'derived'; readonly path: string }
+  /** The user may not read the farm's secret, so only the keys count that the user's ssh knows. */
+  | { readonly kind: 'unknown'; readonly why: string };
+
+/** Runs `act` while the file with the keys of these nodes exists. */
+export async function withKnownHosts<Result>(directory: string, nodes: readonly Node[], act: (known: KnownHosts) => Promise<Result>): Promise<Result> {
+  const written = join(stateDirectory(directory), 'known_hosts');
+  if (existsSync(written)) return await act({ kind: 'written', path: written });
+  let secret: Buffer;
+  try {
+    secret = readKey(directory);
+  } catch (error) {
+    if (!(error instanceof FarmError) || systemCode(error.cause) === undefined) throw error;
+    return await act({ kind: 'unknown', why: error.message });
+  }
+  const keys = hostKeys(directory, secret);
+  const scratch = mkdtempSync(join(tmpdir(), 'farm-hosts-'));
+  try {
+    const path = join(scratch, 'known_hosts');
+    writeFileSync(path, nodes.map(({ name, address }) => `${address} ${keys.of(name).public}\n`).join(''));
+    return await act({ kind: 'derived', path });
+  } finally {
+    rmSync(scratch, { recursive: true });
+  }
+}
+
+/** Returns the options of ssh and scp for the node of this name. */
+export function hostKeyOptions(name: string, known: KnownHosts): readonly string[] {
+  if (known.kind === 'unknown') return [];
+  if (known.kind === 'derived') return ['-o', `GlobalKnownHostsFile="${known.path}" /etc/ssh/ssh_known_hosts`];
+  return ['-o', `UserKnownHostsFile="${known.path}"`, '-o', 'GlobalKnownHostsFile=none', '-o', 'StrictHostKeyChecking=yes', '-o', `HostKeyAlias=${name}`];
+}
