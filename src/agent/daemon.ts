@@ -184,6 +184,7 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
           agentVersion,
           incarnation: state.get().incarnation,
           map: () => map.file.map,
+          names: () => map.file.names,
           keys: () => key.keys,
           table,
           tell,

@@ -55,6 +55,8 @@ export interface MigrationOptions {
   readonly agentVersion: string;
   readonly incarnation: number;
   readonly map: () => ClusterMap;
+  /** Returns the host names of nodes by their addresses. */
+  readonly names: () => ReadonlyMap<Ipv4, string>;
   readonly keys: () => readonly [Buffer, ...Buffer[]];
   readonly table: MemberTable;
   readonly state: AgentState;
@@ -174,6 +176,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
   try {
     deputies = await startDeputies({
       ...{ self: self.id, hostname: hostname(), link, engine: gated, log },
+      nodes: () => [...options.map().addresses].map(([id, address]) => ({ id, address, name: options.names().get(address) ?? address })),
       place: (spec, wishes) => Promise.resolve(started.place(spec, wishes)),
       started: (job, attached, wishes) => started.take(job, attached, wishes),
       adopt: (id) => (['given', 'stands'].includes(adopted.holds(id)) ? 'undecided' : adopted.take(id)),

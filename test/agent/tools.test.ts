@@ -235,8 +235,14 @@ describe('mosctl', () => {
 
 describe('mosmon', () => {
   test('has its keys as options, together or apart', () => {
-    expect(viewOf(['-Ld', '-t', '+12'])).toMatchObject({ metric: 'log', dead: true, totals: true, from: 12 });
-    expect(viewOf(['-V', '-m'])).toMatchObject({ layout: 'tight', metric: 'memory' });
+    expect(viewOf(['-Ld', '-t', '+12'], () => 0)).toMatchObject({ metric: 'log', dead: true, totals: true, from: 12 });
+    expect(viewOf(['-V', '-m'], () => 0)).toMatchObject({ layout: 'tight', metric: 'memory' });
+  });
+
+  test('begins at a node that is named, and refuses a name that no node has', async () => {
+    expect(viewOf(['+n7'], (name) => (name === 'n7' ? 7 : 0))).toMatchObject({ from: 7 });
+    expect(await session('mosmon +n2 -h')).toContain('usage: mosmon');
+    expect(await session('mosmon +nowhere')).toMatch(/no node of the map is nowhere[\s\S]*status 2/);
   });
 });
 

@@ -23,6 +23,7 @@ const link = await startLink({
 });
 const deputies: Deputies = await startDeputies({
   ...{ self, hostname: `n${id}`, directory, link, engine: plainEngine, log },
+  nodes: () => [...addresses].map(([node, address]) => ({ id: node, address, name: `n${node}.farm.lan` })),
   mounts: async () => [],
   async place() {
     while (existsSync(join(directory, '../undecided'))) await delay(20);

@@ -136,6 +136,7 @@ describe('in a shell', () => {
     ['waits for a job in the background', 'mosrun sh -c "sleep 0.2; exit 4" & wait $!; echo $?', '4\n[0]'],
     ['goes to another node', 'mosrun -2 echo there', 'there\n[0]'],
     ['does so by its other name', 'runon 2 echo there', 'there\n[0]'],
+    ['finds a node by its name', 'runon n2 echo there; mosrun -jn2 echo again', 'there\nagain\n[0]'],
     ['goes where it is best', 'mosrun -b sh -c "cat; exit 5" < /dev/null', '[5]'],
     ['goes on here if it has to', 'mosrun -9 -F echo here', 'here\n[0]'],
   ])('%s', async (_name, text, said) => {
@@ -145,6 +146,7 @@ describe('in a shell', () => {
   test('wrong words are told, and nodes that there are not', async () => {
     expect(await sh('mosrun')).toMatch(/^mosrun: name a program\n {2}usage: mosrun .*\n\[2\]$/);
     expect(await sh('mosrun -q x')).toMatch(/^mosrun: -q is no option\n {2}usage: mosrun .*\n\[2\]$/);
+    expect(await sh('runon n9 x')).toMatch(/^runon: no node of the map is "n9".*\n {2}usage: runon .*\n\[2\]$/);
     expect(await sh('mosrun -9 x')).toBe('mosrun: node 9 cannot be reached: the map does not have it\n  mosrun -F goes on anywhere\n[2]');
   });
 

@@ -20,7 +20,7 @@ import { drainedByDeputy, isShortage } from './deputy-files.ts';
 import { hostGuests } from './guests.ts';
 import { openHomeTable } from './home-table.ts';
 import { type Adopt, inheritJobs } from './inherited.ts';
-import { parseMosrun } from './mosrun-options.ts';
+import { type MapNodes, parseMosrun } from './mosrun-options.ts';
 import { deputyOf, isOfSameProcess, jobIds, specOf } from './specification.ts';
 
 const defaultDirectory = '/run/farm-agent/deputies';
@@ -32,6 +32,8 @@ const unable = 2;
 export interface DeputiesOptions extends Pick<AwaitedOptions, 'lost' | 'ended'> {
   readonly self: number;
   readonly hostname: string;
+  /** The nodes that mosrun takes by name. Default: none. */
+  readonly nodes?: MapNodes;
   readonly directory?: string;
   readonly link: Link;
   readonly engine: Pick<JobEngine, 'start'>;
@@ -174,7 +176,7 @@ export async function startDeputies(options: DeputiesOptions): Promise<Deputies>
     if (left !== undefined) deputy.streams?.goOn(left);
     const { caller } = deputy;
     if (caller.fault !== undefined) throw caller.fault;
-    const run = parseMosrun(caller.name, caller.args);
+    const run = parseMosrun(caller.name, caller.args, options.nodes ?? (() => []));
     if (run.restore !== undefined) return await restore(run.restore, { id, caller, window });
     const at = { id, home: self, hostname, mounts: await options.mounts(), image: options.image ?? '' };
     const spec = specOf(caller, run, at, { streams, window });

@@ -2,6 +2,7 @@
 import { FarmError } from '../../base/errors.ts';
 import { optionsIn } from '../../base/letter-options.ts';
 import { nodeIdMax } from '../../cluster/map/map.ts';
+import { type NamedNode, nodeNamed } from '../../cluster/map/node-names.ts';
 import type { Wishes } from '../messages/luggage.ts';
 
 /** The place where a job begins. `here`: its home. `best`: the node that the cluster's rules choose. `one`: one of these nodes, by chance. */
@@ -46,7 +47,11 @@ const usages: Readonly<Record<string, string>> = {
   runon: 'runon ID [-F] [-z] PROGRAM [ARGUMENT...]',
 };
 
+/** Returns the nodes of the map. It is called only for a name, because a map can be long. */
+export type MapNodes = () => readonly NamedNode[];
+
 interface Said {
+  readonly nodes: MapNodes;
   place?: Place;
   fixed: boolean;
   force: boolean;
@@ -105,7 +110,7 @@ const flags: Readonly<Record<string, Flag>> = {
 };
 
 const valued: Readonly<Record<string, (said: Said, value: string) => void>> = {
-  j: (said, value) => toPlace(said, { kind: 'one', nodes: nodeList(value) }, true),
+  j: (said, value) => toPlace(said, { kind: 'one', nodes: nodeList(value, said.nodes) }, true),
   t(said, value) {
     said.interval = whole('-t', value, 1, secondsMax, 'seconds');
   },
@@ -122,20 +127,20 @@ const valued: Readonly<Record<string, (said: Said, value: string) => void>> = {
 };
 
 /** Reads the arguments of a mosrun that was called by `name`. Throws `FarmError` `usage`. */
-export function parseMosrun(name: string, args: readonly string[]): Run {
+export function parseMosrun(name: string, args: readonly string[], nodes: MapNodes): Run {
   const usage = usages[name] ?? `${name} [-h|-ID] [-z] PROGRAM [ARGUMENT...]`;
   try {
-    return parse(name, args);
+    return parse(name, args, nodes);
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;
     throw new FarmError('usage', error.message, `usage: ${usage}`);
   }
 }
 
-function parse(name: string, args: readonly string[]): Run {
-  const said: Said = { fixed: false, force: false, named: false };
+function parse(name: string, args: readonly string[], nodes: MapNodes): Run {
+  const said: Said = { nodes, fixed: false, force: false, named: false };
   const words = [...args];
-  if (name === 'runon') toPlace(said, { kind: 'one', nodes: [nodeId(words.shift() ?? '')] }, true);
+  if (name === 'runon') toPlace(said, { kind: 'one', nodes: [nodeOf(words.shift() ?? '', nodes)] }, true);
   for (const word of wrappers[name] ?? []) readOption(said, word, []);
   for (let word = words[0]; word !== undefined && /^-./.test(word); word = words[0]) {
     words.shift();
@@ -162,7 +167,7 @@ function readOption(said: Said, word: string, rest: string[]): void {
   const id = /^-(\d*)/.exec(word)?.[1] ?? '';
   if (id !== '') toPlace(said, { kind: 'one', nodes: [nodeId(id)] }, true);
   for (const { letter, value } of optionsIn(`-${word.slice(1 + id.length)}`, rest, takesValue)) {
-    if (/\d/.test(letter)) throw wrong(`"${shown(word)}" is no node: write -ID first; ${idsFrom}`);
+    if (/\d/.test(letter)) throw wrong(`"${shown(word)}" is no node: write -ID first, or -jNAME`);
     if (value !== undefined) valued[letter]?.(said, value);
     else if (letter !== 'R' && Object.hasOwn(valued, letter)) throw wrong(`-${letter} wants a value`);
     else flag(letter)(said);
@@ -192,24 +197,32 @@ function toPlace(said: Said, place: Place, fixed: boolean): void {
   said.fixed = fixed;
 }
 
-const idsFrom = 'mosctl whois NAME tells the id';
-
-function nodeList(text: string): readonly number[] {
+/** Reads ids, ranges of ids, and names: 1-3,7,gpu2. */
+function nodeList(text: string, known: MapNodes): readonly number[] {
   const nodes = new Set<number>();
   for (const part of text.split(',')) {
-    const [, first, last] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(part) ?? [];
-    if (first === undefined) throw wrong(`"${shown(text)}" is no list of nodes: write ids and ranges, 1-3,7; ${idsFrom}`);
-    const [from, to] = [nodeId(first), nodeId(last ?? first)];
+    if (part === '') throw wrong(`"${shown(text)}" is no list of nodes: write ids, ranges and names, 1-3,7,n9`);
+    const [, first, last] = /^(\d{1,5})-(\d{1,5})$/.exec(part) ?? [];
+    const from = first === undefined ? nodeOf(part, known) : nodeId(first);
+    const to = last === undefined ? from : nodeId(last);
     if (to < from) throw wrong(`the range ${part} goes down`);
     for (let id = from; id <= to; id += 1) nodes.add(id);
   }
   return [...nodes];
 }
 
+/** A number is an id, even if a node has it as its name. */
+function nodeOf(text: string, known: MapNodes): number {
+  if (/^\d*$/.test(text)) return nodeId(text);
+  const found = nodeNamed(known(), text);
+  if (found === undefined) throw wrong(`no node of the map is "${shown(text)}"; setpe -r lists the map`);
+  return found.id;
+}
+
 function nodeId(text: string): number {
   const id = /^\d{1,5}$/.test(text) ? Number(text) : 0;
   if (id >= 1 && id <= nodeIdMax) return id;
-  throw wrong(`"${shown(text)}" is no node's id; ${idsFrom}`);
+  throw wrong(`"${shown(text)}" is no node's id`);
 }
 
 function whole(option: string, text: string, least: number, most: number, what: string): number {

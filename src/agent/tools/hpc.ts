@@ -3,6 +3,7 @@ import { closeSync, constants, openSync, readFileSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { FarmError, sentence, systemCode, WireError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
+import { nodeNamed } from '../../cluster/map/node-names.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
 import type { HpcNode } from '../hpc/source.ts';
 import { readJob, readNode, readSelf, type SelfNode } from './hpc-readers.ts';
@@ -122,7 +123,7 @@ function whole<Value>(hpc: Hpc, path: string, parse: (text: string) => Value): V
 
 /** Finds a node by its id, address or name. Throws `FarmError` `node.unknown`. */
 export function findNode(nodes: readonly HpcNode[], which: string): HpcNode {
-  const found = nodes.find(({ id, address, name }) => which === String(id) || which === address || which.toLowerCase() === name.toLowerCase());
+  const found = nodes.find(({ id }) => which === String(id)) ?? nodeNamed(nodes, which);
   if (found !== undefined) return found;
   throw new FarmError('node.unknown', `no node of the map is ${which.replace(/[^\x20-\x7e]/g, '?').slice(0, 60)}`, 'setpe -r lists the map');
 }

@@ -1,13 +1,13 @@
 // mosmon: shows the cluster as a bar chart in a terminal. openMosix mosmon(1), docs/reference/openmosix.md 3.4.
 import { firstView, helpLines, type MonitorView, press } from '../../cluster/monitor.ts';
-import { allNodes, selfNode } from './hpc.ts';
+import { allNodes, findNode, selfNode } from './hpc.ts';
 import { done, misuse, type Tool } from './tool.ts';
 import { watch } from './watch.ts';
 
 export const usage = 'mosmon [-w|-v|-V|-a] [-s|-m|-r|-u|-l|-L] [-d] [-t] [-h] [+NODE]';
 
 export const mosmon: Tool = async (args, { hpc, out }) => {
-  const view = viewOf(args);
+  const view = viewOf(args, (name) => findNode(allNodes(hpc), name).id);
   if (view.help) {
     out(`usage: ${usage}\n\n${helpLines.join('\n')}\n`);
     return done;
@@ -18,12 +18,12 @@ export const mosmon: Tool = async (args, { hpc, out }) => {
 };
 
 /** Reads the options, which are the keys of the screen. openMosix's -F, which names a kernel, has no meaning here and is refused. */
-export function viewOf(args: readonly string[]): MonitorView {
+export function viewOf(args: readonly string[], idOf: (name: string) => number): MonitorView {
   let view = firstView;
   for (const arg of args) {
-    const [, node] = /^\+(\d{1,5})$/.exec(arg) ?? [];
+    const [, node] = /^\+(.+)$/.exec(arg) ?? [];
     const letters = /^-([wvVasmrulLdthH]+)$/.exec(arg)?.[1] ?? '';
-    if (node !== undefined) view = { ...view, from: Number(node) };
+    if (node !== undefined) view = { ...view, from: /^\d{1,5}$/.test(node) ? Number(node) : idOf(node) };
     else if (letters === '') throw misuse(`"${arg}" is no option of mosmon`, usage);
     for (const letter of letters) {
       const pressed = press(view, undefined, letter, []);

@@ -1,11 +1,17 @@
 // Tests how the arguments of mosrun and its wrappers are read.
 import { describe, expect, test } from 'vitest';
-import { type Place, parseMosrun } from '../../../src/agent/home/mosrun-options.ts';
+import { type Place, parseMosrun as parse } from '../../../src/agent/home/mosrun-options.ts';
 import type { Wishes } from '../../../src/agent/messages/luggage.ts';
 
 const nothing: Wishes = { locked: false, allowed: undefined, hint: undefined, decay: undefined, checkpoint: undefined };
 const here: Place = { kind: 'here' };
 const on = (...nodes: number[]): Place => ({ kind: 'one', nodes });
+const named = ['n1.farm.lan', 'pc-2.farm.lan', 'twin.a.lan', 'twin.b.lan', '10.11.0.5', '1'].map((name, index) => ({
+  id: index + 1,
+  name,
+  address: `10.11.0.${index + 1}`,
+}));
+const parseMosrun = (name: string, args: readonly string[]) => parse(name, args, () => named);
 
 describe('mosrun', () => {
   test.each<[string, string, Place, Partial<Wishes>]>([
@@ -15,6 +21,9 @@ describe('mosrun', () => {
     ['mosrun', '-5', on(5), { locked: true }],
     ['mosrun', '-5 -l', on(5), {}],
     ['mosrun', '-j 1-3,7', on(1, 2, 3, 7), { locked: true, allowed: [1, 2, 3, 7] }],
+    ['mosrun', '-jN1,pc-2,7-8,10.11.0.5', on(1, 2, 7, 8, 5), { locked: true, allowed: [1, 2, 7, 8, 5] }],
+    ['runon', 'twin.b.lan', on(4), { locked: true }],
+    ['runon', '1', on(1), { locked: true }],
     ['mosrun', '-lj2-3', on(2, 3), { allowed: [2, 3] }],
     ['mosrun', '-lj 2-3', on(2, 3), { allowed: [2, 3] }],
     ['mosrun', '-ct5', here, { hint: 'cpu', decay: { keep: 975, interval: 5 } }],
@@ -74,7 +83,7 @@ describe('mosrun', () => {
     ['mosrun', ['-h', '-5', 'a'], 'say one place'],
     ['mosrun', ['-0', 'a'], 'no node'],
     ['mosrun', ['-j', '3-1', 'a'], 'goes down'],
-    ['mosrun', ['-jx', 'a'], 'no list'],
+    ['mosrun', ['-j1,', 'a'], 'no list'],
     ['mosrun', ['-t', '0', 'a'], '-t wants'],
     ['mosrun', ['-d', '1001', 'a'], '-d wants'],
     ['mosrun', ['-A', 'soon', 'a'], '-A wants'],
@@ -86,9 +95,9 @@ describe('mosrun', () => {
     ['mosrun', ['-2', '-R', '1-2-3'], '-R stands alone'],
     ['mosrun', ['-z', 'a'], '-z wants'],
     ['mosrun', ['-q', 'a'], '-q is no option'],
-    ['mosrun', ['-n3', 'a'], '"-n3" is no node: write -ID first; mosctl whois NAME tells the id'],
-    ['mosrun', ['-jn1,n2', 'a'], 'mosctl whois NAME tells the id'],
-    ['runon', ['n3', 'a'], `"n3" is no node's id; mosctl whois NAME tells the id`],
+    ['mosrun', ['-n3', 'a'], '"-n3" is no node: write -ID first, or -jNAME'],
+    ['mosrun', ['-jn1,n2', 'a'], 'no node of the map is "n2"'],
+    ['runon', ['twin', 'a'], 'no node of the map is "twin"'],
     ['runon', [], 'no node'],
   ])('%s %j is wrong, and the usage is told', (name, args, message) => {
     const run = () => parseMosrun(name, args);
