@@ -22,6 +22,7 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^farm serve/, 'needs the card eth1: test/interop/serve.test.ts, http-nginx.test.ts'],
   [/^farm doctor/, 'finds no card eth1: test/interop/doctor.test.ts'],
   [/^farm add-node --discover/, 'waits for machines: test/farm/machines/register.test.ts and by hand'],
+  [/^farm user add/, 'asks for a password: test/interop/user-password.test.ts'],
   [/^farm status --watch/, 'runs until stopped: test/interop/status-watch.test.ts'],
   [/^farm (ssh|cp|power|log|ctl)\b/, 'needs nodes or a journal: test/interop/ssh.test.ts, test/interop/power.test.ts, test/cli/server/log.test.ts'],
   [/^farm init \/srv\//, 'writes into /srv: as the other pages do in a directory of their own'],
