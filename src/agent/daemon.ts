@@ -185,7 +185,7 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
           agentVersion,
           incarnation: state.get().incarnation,
           map: () => map.file.map,
-          nameOf: (other) => nameIn(map.file, other),
+          names: () => map.file.names,
           keys: () => key.keys,
           table,
           tell,
@@ -246,11 +246,6 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
       log('info', 'agent.ended');
     },
   };
-}
-
-function nameIn({ map, names }: MapFile, id: number): string {
-  const address = map.addresses.get(id);
-  return address === undefined ? 'unknown' : (names.get(address) ?? address);
 }
 
 function discoveredMap(entries: MapFile['entries']): MapFile {

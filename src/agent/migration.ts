@@ -59,7 +59,8 @@ export interface MigrationOptions {
   readonly agentVersion: string;
   readonly incarnation: number;
   readonly map: () => ClusterMap;
-  readonly nameOf: (id: number) => string;
+  /** Returns the host names of nodes by their addresses. */
+  readonly names: () => ReadonlyMap<Ipv4, string>;
   readonly keys: () => readonly [Buffer, ...Buffer[]];
   readonly table: MemberTable;
   readonly state: AgentState;
@@ -102,6 +103,7 @@ export async function startMigration(options: MigrationOptions): Promise<Migrati
 async function start(options: MigrationOptions): Promise<Migration> {
   const { self, log, table, state, sampler, link, image } = options;
   const now = () => performance.now();
+  const nodes = () => [...options.map().addresses].map(([id, address]) => ({ id, address, name: options.names().get(address) ?? address }));
   const versions = await ownVersions(options.agentVersion, await criuVersion(), image);
   const isOwn = (spec: JobSpec, mount: string): boolean => mount === mfsPlace || (mount === programs && image !== '' && spec.image === image);
   const engine = await startJobEngine({ log, rootOf: options.rootOf, isOwn });
@@ -182,6 +184,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
   try {
     deputies = await startDeputies({
       ...{ self: self.id, hostname: hostname(), link, engine: gated, log },
+      nodes,
       place: (spec, wishes) => Promise.resolve(started.place(spec, wishes)),
       started: (job, attached, wishes) => started.take(job, attached, wishes),
       adopt: (id) => (['given', 'stands'].includes(adopted.holds(id)) ? 'undecided' : adopted.take(id)),
@@ -209,7 +212,8 @@ async function start(options: MigrationOptions): Promise<Migration> {
     move: (id, node) => moveJob(started, id, node).finally(options.report),
     why(id) {
       const job = hpcJob(homeJob(started, id), self.id);
-      return explained(job, job.atHome ? state.get().flags : table.members.get(job.node)?.facts?.flags, options.nameOf);
+      const flags = job.atHome ? state.get().flags : table.members.get(job.node)?.facts?.flags;
+      return explained(job, flags, (node) => nodes().find((each) => each.id === node)?.name ?? 'unknown');
     },
   });
   const homes = () => new Set([...started.jobs.values()].map(({ job }) => job.spec.home));

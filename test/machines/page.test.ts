@@ -43,6 +43,7 @@ it('shows who is logged in, and types at a console', async () => {
 });
 
 it('drags a running counter from n1 to n2 and home, and no number is missing or there twice', async () => {
+  await three.on('n1', 'for i in 1 2; do mosrun -h sleep 3600 < /dev/null & done');
   await three.on('n1', `mosrun -L sh -c 'i=0; until [ -e /run/enough ]; do i=$((i+1)); echo $i; sleep 0.2; done' > /run/count < /dev/null & P=$!`);
   await three.on('n1', 'until [ -s /run/count ]; do sleep 0.5; done');
   await until(three.directory, ['n1', 'n2'], ({ agent }) => agent?.counts.alive === 2, 120);

@@ -13,7 +13,7 @@ export function migrationWorks(nodes: () => ThreeNodes): void {
     });
 
     it('runs a program on another node with the files, the name and the directory of its home', async () => {
-      expect(await n1('cd /tmp; echo mine > here.txt; mosrun -2 sh -c "hostname; pwd; cat here.txt; echo more >> here.txt"; cat here.txt')).toBe(
+      expect(await n1('cd /tmp; echo mine > here.txt; mosrun -j n2 sh -c "hostname; pwd; cat here.txt; echo more >> here.txt"; cat here.txt')).toBe(
         'n1\n/tmp\nmine\nmine\nmore',
       );
     });
