@@ -14,9 +14,11 @@ export interface Size {
 }
 
 const jobsEach = 4;
+const turns = 4;
 
 /** Runs in the page: notes the end of the first frame that has all dots, in milliseconds since the navigation began. */
 const watchFirstPicture = (jobs: number) => `(function look() {
+  if (location.href === 'about:blank') return;
   if (document.querySelectorAll('[data-job]').length < ${jobs}) requestAnimationFrame(look);
   else setTimeout(() => { window.firstPicture = performance.now(); });
 })()`;
@@ -27,7 +29,6 @@ export async function bench({ nodes, loads, seconds }: Size): Promise<void> {
   try {
     const server = room.server.child.pid ?? 0;
     await delay(seconds * 250); // Node.js compiles
-    const alone = await processorPercent(server, seconds);
     const browser = await openBrowser(room.directory);
     try {
       const page = await browser.open(browser.link, { viewport: { width: 1920, height: 1080 } });
@@ -36,7 +37,15 @@ export async function bench({ nodes, loads, seconds }: Size): Promise<void> {
       const pictures: number[] = [];
       for (let load = 0; load < loads; load++) pictures.push(await firstPicture(page));
       pictures.sort((one, other) => one - other);
-      const watched = await processorPercent(server, seconds);
+      // The machine's speed drifts, so the two are measured in turns.
+      let [alone, watched] = [0, 0];
+      for (let turn = 0; turn < turns; turn++) {
+        await page.goto('about:blank');
+        alone += (await processorPercent(server, seconds / turns)) / turns;
+        await page.goto(browser.origin);
+        await page.locator('[data-job]').first().waitFor();
+        watched += (await processorPercent(server, seconds / turns)) / turns;
+      }
       const gaps = await dragFrames(page, seconds / 6);
       if (browser.faults.length > 0) throw new Error(`the page has failed: ${browser.faults.join('; ')}`);
       const perSecond = (1000 * gaps.length) / gaps.reduce((sum, gap) => sum + gap);

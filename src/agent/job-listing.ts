@@ -45,7 +45,7 @@ export function commandOf([program = '']: readonly string[]): string {
 }
 
 /** Returns sentences about a job's checkpoints. `every`: minutes between two of them (mosrun -A). */
-export function savedWords(every: number | undefined, last: HomeJob['checkpoint'], unsaved: string | undefined): readonly string[] {
+function savedWords(every: number | undefined, last: HomeJob['checkpoint'], unsaved: string | undefined): readonly string[] {
   const lines: string[] = [];
   const often = every === undefined ? '' : `; one is made every ${every === 1 ? 'minute' : `${every} minutes`}`;
   if (last !== undefined && last !== 'kept') lines.push(`its last checkpoint is number ${last.number}, of ${new Date(last.at).toISOString()}${often}`);

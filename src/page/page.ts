@@ -12,8 +12,8 @@ import { metricsText, metricsType } from './metrics.ts';
 import { Passwords } from './passwords.ts';
 import { PlanFile } from './plan-file.ts';
 import type { RecentLog } from './recent-log.ts';
-import { isReporting, openRoom, wholeRoom } from './room.ts';
-import type { Room } from './shapes.ts';
+import { isReporting, openRoom, roomFiller } from './room.ts';
+import type { RoomMaps } from './shapes.ts';
 import { Tokens } from './tokens.ts';
 import { Watchers } from './watchers.ts';
 
@@ -48,7 +48,11 @@ export function openPage(parts: PageParts, { files: directory, command, recentLo
   const { live, status, reportOf } = parts;
   const planFile = new PlanFile(live);
   const everybody = audience(() => openRoom(status(), clock.now()));
-  const signedIn = audience(() => wholeRoom(everybody.room(), { farm: live.published.farm, plan: planFile.read(), reportOf }));
+  let fill = roomFiller(live.published.farm, reportOf);
+  live.onPublish(({ farm }) => {
+    fill = roomFiller(farm, reportOf);
+  });
+  const signedIn = audience(() => fill(everybody.room(), planFile.read()));
   const api: Api = {
     ...{ ...parts, everybody, signedIn, planFile, recentLog, log, clock },
     commands: new Commands([command, '-C', live.directory]),
@@ -82,6 +86,6 @@ export function openPage(parts: PageParts, { files: directory, command, recentLo
   };
 }
 
-function audience(room: () => Room): Audience {
+function audience(room: () => RoomMaps): Audience {
   return { room, watchers: new Watchers(room) };
 }

@@ -1,49 +1,69 @@
 // Makes the room, as the page shows it, from the farm's status and the reports of its agents. Pure.
 import { flagNames } from '../cluster/entry.ts';
 import type { AgentReport } from '../cluster/server-messages/report.ts';
-import type { Farm } from '../farm/config/farm.ts';
+import type { Farm, Node } from '../farm/config/farm.ts';
 import { overlayFindings } from '../farm/explain/doctor.ts';
 import { nodeFindings } from '../farm/explain/doctor-nodes.ts';
 import type { FarmStatus, NodeStatus } from '../farm/machines/status.ts';
 import type { Plan } from './plan.ts';
-import type { Job, Machine, Room, Trouble } from './shapes.ts';
+import type { Job, Machine, Room, RoomMaps, Trouble } from './shapes.ts';
 
 /** Returns the room for everybody: nothing in it is missing from /status. */
-export function openRoom(status: FarmStatus, now: number): Room {
+export function openRoom(status: FarmStatus, now: number): RoomMaps {
   return {
-    machines: Object.fromEntries(status.nodes.map((node) => [node.name, machineOf(node)])),
-    strangers: Object.fromEntries(status.unknown.map(({ mac, detail, lastSeen }) => [mac, { detail, lastSeen }])),
-    troubles: bySentence(troublesOf(status, now)),
-    places: {},
-    uses: {},
-    jobs: {},
+    machines: new Map(status.nodes.map((node) => [node.name, machineOf(node)])),
+    strangers: new Map(status.unknown.map(({ mac, detail, lastSeen }) => [mac, { detail, lastSeen }])),
+    troubles: new Map(bySentence(troublesOf(status, now))),
+    places: new Map(),
+    uses: new Map(),
+    jobs: new Map(),
   };
 }
 
-export interface Inside {
-  readonly farm: Pick<Farm, 'nodes' | 'users'>;
-  readonly plan: Plan;
-  readonly reportOf: (node: string) => AgentReport | undefined;
+/** The part of the room that one node's report tells. */
+interface Told {
+  readonly use: Room['uses'][string];
+  readonly jobs: readonly (readonly [id: string, job: Job])[];
 }
 
-/** Adds the parts that need a login: places, people and jobs. */
-export function wholeRoom(open: Room, { farm, plan, reportOf }: Inside): Room {
-  const names = new Map(farm.nodes.map(({ id, name }) => [id, name]));
-  const users = new Map([[0, 'root'], ...farm.users.map(({ uid, name }) => [uid, name] as const)]);
+/**
+ * Returns a function that adds to a room of this farm the parts that need a login: places, people and jobs. The items of a report stay the same objects until the
+ * next report, so that nobody has to compare them again.
+ */
+export function roomFiller({ nodes, users }: Pick<Farm, 'nodes' | 'users'>, reportOf: (node: string) => AgentReport | undefined) {
+  const names = new Map(nodes.map(({ id, name }) => [id, name]));
+  const logins = new Map([[0, 'root'], ...users.map(({ uid, name }) => [uid, name] as const)]);
   const nameOf = (id: number): string => names.get(id) ?? String(id);
-  const userOf = (uid: number): string => users.get(uid) ?? String(uid);
-  const uses: Room['uses'] = {};
-  const jobs: Record<string, Job> = {};
-  for (const { name, profile } of farm.nodes) {
-    const report = isReporting(open.machines[name]) ? reportOf(name) : undefined;
-    uses[name] = { image: profile.image, people: report?.people?.map(userOf) ?? [] };
-    for (const { id, node, goingTo, uid, command, state, cpu, memory, used, moves } of report?.jobs ?? []) {
-      const going = goingTo === undefined ? undefined : nameOf(goingTo);
-      jobs[id] = { home: name, node: nameOf(node), goingTo: going, user: userOf(uid), command, state, cpu: hundredths(cpu), memory, used, moves };
-    }
+  const userOf = (uid: number): string => logins.get(uid) ?? String(uid);
+  const known = new WeakMap<AgentReport | Node, Told>();
+
+  function toldBy({ name: home, profile }: Node, { people = [], jobs = [] }: Partial<AgentReport> = {}): Told {
+    return {
+      use: { image: profile.image, people: people.map(userOf) },
+      jobs: jobs.map(({ id, node, goingTo, uid, command, state, cpu, memory, used, moves }) => {
+        const going = goingTo === undefined ? undefined : nameOf(goingTo);
+        return [id, { home, node: nameOf(node), goingTo: going, user: userOf(uid), command, state, cpu: hundredths(cpu), memory, used, moves }];
+      }),
+    };
   }
-  const places = Object.fromEntries([...plan.places].filter(([name]) => Object.hasOwn(uses, name)));
-  return { ...open, troubles: { ...open.troubles, ...bySentence(plan.troubles) }, places, uses, jobs };
+
+  return (open: RoomMaps, { places, troubles }: Plan): RoomMaps => {
+    const [uses, jobs] = [new Map<string, Told['use']>(), new Map<string, Job>()];
+    for (const node of nodes) {
+      const report = isReporting(open.machines.get(node.name)) ? reportOf(node.name) : undefined;
+      const told = known.get(report ?? node) ?? toldBy(node, report);
+      known.set(report ?? node, told);
+      uses.set(node.name, told.use);
+      for (const [id, job] of told.jobs) jobs.set(id, job);
+    }
+    return { ...open, troubles: new Map([...open.troubles, ...bySentence(troubles)]), places, uses, jobs };
+  };
+}
+
+/** Returns the room as the API writes it. */
+export function roomJson({ machines, strangers, troubles, places, uses, jobs }: RoomMaps): Room {
+  const plain = Object.fromEntries;
+  return { machines: plain(machines), strangers: plain(strangers), troubles: plain(troubles), places: plain(places), uses: plain(uses), jobs: plain(jobs) };
 }
 
 export function isReporting(machine: Pick<Machine, 'stage'> | undefined): boolean {
@@ -55,8 +75,8 @@ export function troublesOf({ nodes, faults = [], damagedImages = [] }: FarmStatu
   return [...images, ...nodeFindings(nodes, now), ...overlayFindings(faults)];
 }
 
-function bySentence(troubles: readonly Trouble[]): Room['troubles'] {
-  return Object.fromEntries(troubles.map((trouble) => [trouble.says, trouble]));
+function bySentence(troubles: readonly Trouble[]): readonly (readonly [string, Trouble])[] {
+  return troubles.map((trouble) => [trouble.says, trouble]);
 }
 
 function machineOf(node: NodeStatus): Machine {

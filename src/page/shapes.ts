@@ -86,3 +86,6 @@ export type Trouble = z.infer<typeof troubleShape>;
 export type Place = z.infer<typeof placeShape>;
 export type Session = z.infer<typeof sessionShape>;
 export type History = z.infer<typeof historyShape>;
+
+/** The room with a Map for each part, as server and browser keep it. */
+export type RoomMaps = { readonly [Part in keyof Room]: ReadonlyMap<string, Room[Part][string]> };

@@ -1,9 +1,7 @@
 // Keeps browsers up to date: sends each the whole room once, and then every second what has changed.
 import type { EventSource, EventStream } from '../boot/http/events.ts';
-import type { Room } from './shapes.ts';
-
-/** The JSON of each item of a room, by part and key. Texts are quick to compare, and ready to send. */
-type Texts = ReadonlyMap<string, ReadonlyMap<string, string>>;
+import { roomJson } from './room.ts';
+import type { RoomMaps } from './shapes.ts';
 
 /** Milliseconds between two looks at the room. */
 const lookEvery = 1000;
@@ -12,13 +10,14 @@ const watchersMax = 64;
 
 /** All who see the same room: those with a login, or those without. */
 export class Watchers {
-  private readonly room: () => Room;
+  private readonly room: () => RoomMaps;
   /** The streams, each with a function that tells if it may go on. */
   private readonly streams = new Map<EventStream, () => boolean>();
-  private sent: Texts = new Map();
+  /** The room that all streams have; undefined while there are none. */
+  private sent: RoomMaps | undefined;
   private timer: NodeJS.Timeout | undefined;
 
-  constructor(room: () => Room) {
+  constructor(room: () => RoomMaps) {
     this.room = room;
   }
 
@@ -28,10 +27,10 @@ export class Watchers {
 
   source(mayGoOn: () => boolean): EventSource {
     return (stream) => {
-      if (this.streams.size === 0) this.sent = textsOf(this.room());
+      this.sent ??= this.room();
       this.streams.set(stream, mayGoOn);
       this.timer ??= setInterval(() => this.look(), lookEvery).unref();
-      stream.send('room', patch(new Map(), this.sent, true));
+      stream.send('room', JSON.stringify(roomJson(this.sent)));
       return () => this.remove(stream);
     };
   }
@@ -39,9 +38,9 @@ export class Watchers {
   /** Sends the changes, also if there are none: a browser that hears nothing knows that the server is gone. */
   look(): void {
     for (const [stream, mayGoOn] of this.streams) if (!mayGoOn()) this.end(stream);
-    if (this.streams.size === 0) return;
-    const next = textsOf(this.room());
-    const change = patch(this.sent, next, false);
+    if (this.sent === undefined) return;
+    const next = this.room();
+    const change = changeText(this.sent, next);
     this.sent = next;
     for (const stream of this.streams.keys()) stream.send('change', change);
   }
@@ -60,23 +59,30 @@ export class Watchers {
     if (this.streams.size > 0) return;
     clearInterval(this.timer);
     this.timer = undefined;
-    this.sent = new Map();
+    this.sent = undefined;
   }
-}
-
-function textsOf(room: Room): Texts {
-  return new Map(Object.entries(room).map(([part, items]) => [part, new Map(Object.entries(items).map(([key, item]) => [key, JSON.stringify(item)]))]));
 }
 
 /** Returns JSON with the items that are new or have changed, and null for those that are gone. */
-function patch(before: Texts, after: Texts, hasEmptyParts: boolean): string {
-  const parts: string[] = [];
-  for (const [part, items] of after) {
-    const old = before.get(part);
-    const changes: string[] = [];
-    for (const [key, text] of items) if (old?.get(key) !== text) changes.push(`${JSON.stringify(key)}:${text}`);
-    for (const key of old?.keys() ?? []) if (!items.has(key)) changes.push(`${JSON.stringify(key)}:null`);
-    if (changes.length > 0 || hasEmptyParts) parts.push(`"${part}":{${changes.join(',')}}`);
-  }
+function changeText(before: RoomMaps, after: RoomMaps): string {
+  const parts = (Object.keys(after) as (keyof RoomMaps)[]).flatMap((part) => {
+    const changes = changedItems(before[part], after[part]);
+    return changes.length === 0 ? [] : [`"${part}":{${changes.join(',')}}`];
+  });
   return `{${parts.join(',')}}`;
+}
+
+function changedItems(before: ReadonlyMap<string, object>, after: ReadonlyMap<string, object>): readonly string[] {
+  const changes: string[] = [];
+  for (const [key, item] of after) if (!isAlike(before.get(key), item)) changes.push(`${JSON.stringify(key)}:${JSON.stringify(item)}`);
+  for (const key of before.keys()) if (!after.has(key)) changes.push(`${JSON.stringify(key)}:null`);
+  return changes;
+}
+
+/** Compares plain values. */
+function isAlike(one: unknown, other: unknown): boolean {
+  if (one === other) return true;
+  if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return false;
+  const keys = Object.keys(one);
+  return keys.length === Object.keys(other).length && keys.every((key) => isAlike(Reflect.get(one, key), Reflect.get(other, key)));
 }

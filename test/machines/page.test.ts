@@ -19,9 +19,9 @@ const cable = (state: 'up' | 'down') => three.lab.exec('ip', ['link', 'set', 'la
 beforeAll(async () => {
   three = await startThreeNodes('page-test', together);
   appendFileSync(join(three.directory, 'farm.yaml'), 'users:\n  ann: { uid: 1001 }\n');
-  writeFileSync(join(three.directory, 'room.txt'), 'n1 n2\n.  n3\n');
+  writeFileSync(join(three.directory, 'room.txt'), 'n1 n2 n3\n');
   browser = await openBrowser(three.directory);
-  page = await browser.open(browser.link, { viewport: { width: 1000, height: 620 } });
+  page = await browser.open(browser.link, { viewport: { width: 1000, height: 560 } });
   page.setDefaultTimeout(300_000);
 }, 1_500_000);
 
@@ -51,6 +51,7 @@ it('drags a running counter from n1 to n2 and home, and no number is missing or 
   await notice(page, 'The job runs on n2 now');
   expect(await three.on('n1', 'cat /hpc/jobs/$P/where')).toBe('2');
   await tile(page, 'n2').click({ position: { x: 20, y: 15 } });
+  await page.getByRole('status').getByRole('button').waitFor({ state: 'detached' });
   await counter('n2').hover();
   await page
     .getByRole('tooltip')
@@ -60,7 +61,7 @@ it('drags a running counter from n1 to n2 and home, and no number is missing or 
     await page.emulateMedia({ colorScheme });
     await page.screenshot({ path: join(process.env['UPDATE_GOLDEN'] === undefined ? three.directory : join(top, 'docs'), `page-${colorScheme}.png`) });
   }
-  await dragTo(counter('n2'), { x: 300, y: 610 });
+  await dragTo(counter('n2'), { x: 300, y: 550 });
   await counter('n1').waitFor();
   const counted = 'N=$(wc -l < /run/count); [ $N -gt 5 ] && seq $N | cmp - /run/count && echo each once';
   expect(await three.on('n1', `touch /run/enough; wait $P; echo status $?; ${counted}`)).toBe('status 0\neach once');

@@ -4,7 +4,7 @@ import { nodeFindings } from '../../src/farm/explain/doctor-nodes.ts';
 import type { FarmStatus, NodeStatus } from '../../src/farm/machines/status.ts';
 import { LastHour } from '../../src/page/last-hour.ts';
 import { metricsText } from '../../src/page/metrics.ts';
-import { openRoom } from '../../src/page/room.ts';
+import { openRoom, roomJson } from '../../src/page/room.ts';
 import { Watchers } from '../../src/page/watchers.ts';
 import { facts, measures } from '../cluster/facts.ts';
 
@@ -26,13 +26,13 @@ test('a browser gets the room once, then only changes, and nothing after its log
   const watchers = new Watchers(() => openRoom(status, 0));
   const heard: unknown[] = [];
   watchers.source(() => isSignedIn)({ send: (event, data) => heard.push([event, JSON.parse(data)]), end: () => heard.push('end') });
-  expect(heard.splice(0)).toEqual([['room', openRoom(status, 0)]]);
+  expect(heard.splice(0)).toEqual([['room', roomJson(openRoom(status, 0))]]);
   watchers.look();
   status = statusOf(node(1, 'up'), node(2, 'up', 1));
   watchers.look();
   isSignedIn = false;
   watchers.look();
-  expect(heard).toEqual([['change', {}], ['change', { machines: { n2: openRoom(status, 0).machines['n2'], n3: null } }], 'end']);
+  expect(heard).toEqual([['change', {}], ['change', { machines: { n2: openRoom(status, 0).machines.get('n2'), n3: null } }], 'end']);
 });
 
 test('the last hour has 360 values, the oldest first, with gaps where a machine did not report', () => {

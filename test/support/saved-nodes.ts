@@ -40,7 +40,7 @@ async function savedNodes(options: NodesOptions): Promise<string> {
   if (existsSync(madeOf) && readFileSync(madeOf, 'utf8') === ingredients()) return saved;
   rmSync(place, { recursive: true, force: true });
   mkdirSync(place, { recursive: true });
-  const directory = makeFarm('nodes-to-save');
+  const directory = makeFarm('room');
   const lab = await boot(directory, options);
   try {
     await saveLab(lab, directory, saved);

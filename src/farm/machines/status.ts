@@ -1,6 +1,5 @@
 // Makes the status of a farm, for `farm status`: all nodes with their stage, and the machines that are no nodes.
 
-import { present } from '../../base/fields.ts';
 import type { AgentReport } from '../../cluster/server-messages/report.ts';
 import type { DamagedImage } from '../../image/built.ts';
 import { cardsOf, type Farm, type Node } from '../config/farm.ts';
@@ -9,9 +8,10 @@ import type { ClusterWord } from './cluster-view.ts';
 import { isSilent, type SeenMachine } from './observed.ts';
 
 /** The part of an agent's report that the status shows. */
-export interface AgentSummary
-  extends Pick<AgentReport, 'id' | 'load' | 'cpus' | 'memory' | 'uptime' | 'system' | 'failedUnits' | 'takesJobs' | 'version' | 'counts'> {
+export interface AgentSummary extends Pick<AgentReport, 'id' | 'load' | 'cpus' | 'memory' | 'uptime' | 'system' | 'version' | 'counts'> {
   readonly hostname: string;
+  readonly failedUnits?: AgentReport['failedUnits'];
+  readonly takesJobs?: AgentReport['takesJobs'];
 }
 
 /** The status of one node. Times are in milliseconds since the epoch. */
@@ -71,20 +71,12 @@ export function farmStatus(farm: Farm, machines: readonly SeenMachine[], { repor
     nodes: farm.nodes.map((node) => {
       const { name, id, address } = node;
       const machine = machineOf(node);
-      const common = { name, id, mac: node.mac ?? machine?.mac, address };
-      if (machine === undefined || machine.stage === 'seen') return { ...common, stage: 'off' };
+      const mac = node.mac ?? machine?.mac;
+      if (machine === undefined || machine.stage === 'seen') return { name, id, mac, address, stage: 'off' };
       const { since, lastSeen, bootedAt, reached, detail } = machine;
-      return {
-        ...common,
-        stage: isSilent(machine, now) ? 'silent' : machine.stage,
-        detail,
-        since,
-        lastSeen,
-        bootedAt,
-        reached,
-        agent: summary(reports.get(name)),
-        cluster: word(id),
-      };
+      const stage = isSilent(machine, now) ? 'silent' : machine.stage;
+      // The page asks every second, and Node.js 20 takes several times as long for an object that begins with a spread.
+      return { name, id, mac, address, stage, detail, since, lastSeen, bootedAt, reached, agent: summary(reports.get(name)), cluster: word(id) };
     }),
     unknown: machines
       .filter(({ mac }) => !known.has(mac))
@@ -110,5 +102,5 @@ function machinesOf(farm: Farm, machines: readonly SeenMachine[]): (node: Node) 
 function summary(report: AgentReport | undefined): AgentSummary | undefined {
   if (report === undefined) return undefined;
   const { name: hostname, id, load, cpus, memory, uptime, system, failedUnits, takesJobs, version, counts } = report;
-  return { hostname, id, load, cpus, memory, uptime, system, ...present({ failedUnits, takesJobs }), version, counts };
+  return { hostname, id, load, cpus, memory, uptime, system, failedUnits, takesJobs, version, counts };
 }

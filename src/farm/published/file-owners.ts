@@ -55,8 +55,8 @@ interface UnknownOwner {
 
 /** Returns the templates whose owner is unknown to the current version of an image that nodes boot. The answer changes with every new image. */
 export function unknownOwners({ directory, nodes }: Pick<Farm, 'directory' | 'nodes'>, files: readonly OverlayFile[]): readonly UnknownOwner[] {
+  if (files.every(({ ownerNames }) => ownerNames === undefined)) return [];
   const byOrigin = new Map(files.flatMap(({ origin = '', ownerNames }) => (ownerNames === undefined ? [] : [[origin, ownerNames] as const])));
-  if (byOrigin.size === 0) return [];
   const images = imagesOf(nodes).flatMap((image) => builtAccounts(directory, image));
   return [...byOrigin].flatMap(([origin, names]) => {
     const lacking = images.flatMap(([image, accounts]) =>

@@ -13,7 +13,7 @@ import type { LastHour } from '../last-hour.ts';
 import type { Passwords } from '../passwords.ts';
 import type { PlanFile } from '../plan-file.ts';
 import type { RecentLog } from '../recent-log.ts';
-import type { Room } from '../shapes.ts';
+import type { RoomMaps } from '../shapes.ts';
 import type { Login, Tokens } from '../tokens.ts';
 import type { Watchers } from '../watchers.ts';
 
@@ -21,7 +21,7 @@ export const apiPath = '/api/v1';
 
 /** The room as some people see it, and those of them who look on now. */
 export interface Audience {
-  readonly room: () => Room;
+  readonly room: () => RoomMaps;
   readonly watchers: Watchers;
 }
 

@@ -4,13 +4,14 @@ import { FarmError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 import type { HttpAnswer } from '../../boot/http/answers.ts';
 import { storedImages } from '../../farm/images/stored-images.ts';
+import { roomJson } from '../room.ts';
 import { historyShape, placeShape, roomShape, troubleShape } from '../shapes.ts';
 import { type Audience, type Call, nodeNamed, nothing, type Operation, order, reading } from './operation.ts';
 
 const findings = z.array(troubleShape);
 
 export const roomOperations: readonly Operation[] = [
-  reading({ path: '/room', summary: 'Machines, strangers, troubles and jobs', isOpen: true, answer: roomShape }, (call) => audienceOf(call).room()),
+  reading({ path: '/room', summary: 'Machines, strangers, troubles and jobs', isOpen: true, answer: roomShape }, (call) => roomJson(audienceOf(call).room())),
   {
     ...{ method: 'GET', path: '/events', isOpen: true, answer: 'events', run: async (call) => events(call) },
     summary: 'The event `room` once, then each second `change`: the items that have changed, and null for those that are gone',

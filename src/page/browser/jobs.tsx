@@ -1,9 +1,8 @@
 // Tells of jobs: beside the pointer, and in the list of a machine, where they can be moved by keys.
-import type { Job } from '../shapes.ts';
+import type { Job, RoomMaps } from '../shapes.ts';
 import { Fold, Printout } from './fold.tsx';
 import { fieldsOf } from './forms.ts';
 import { useAnswer } from './use-answer.ts';
-import type { Shown } from './use-room.ts';
 import { jobName, jobUse } from './words.ts';
 
 /** Milliseconds that the pointer rests on a dot before the job's home is asked. */
@@ -23,7 +22,7 @@ export function JobTip({ id, job, box }: { readonly id: string; readonly job: Jo
 
 interface JobsProps {
   readonly name: string;
-  readonly room: Shown;
+  readonly room: RoomMaps;
   readonly move: (job: string, node: string | undefined) => void;
 }
 

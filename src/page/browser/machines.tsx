@@ -1,5 +1,5 @@
 // Tells of the selected machines, and offers the orders for them.
-import type { Machine } from '../shapes.ts';
+import type { Machine, RoomMaps } from '../shapes.ts';
 import { ask } from './ask.ts';
 import { Curves } from './curves.tsx';
 import { Fold, Printout } from './fold.tsx';
@@ -7,12 +7,11 @@ import { fieldsOf } from './forms.ts';
 import { Jobs } from './jobs.tsx';
 import { type Act, boot, giveImage, namesText, type PowerWord, power } from './orders.ts';
 import { useAnswer } from './use-answer.ts';
-import type { Shown } from './use-room.ts';
 import { clock, counted, percent, size, span } from './words.ts';
 
 interface MachinesProps {
   readonly names: readonly string[];
-  readonly room: Shown;
+  readonly room: RoomMaps;
   readonly isSignedIn: boolean;
   readonly act: Act;
   readonly move: (job: string, node: string | undefined) => void;
@@ -44,7 +43,7 @@ export function Machines({ names, room, isSignedIn, act, move, close }: Machines
   );
 }
 
-function Facts({ machine, use }: { readonly machine: Machine; readonly use: ReturnType<Shown['uses']['get']> }) {
+function Facts({ machine, use }: { readonly machine: Machine; readonly use: ReturnType<RoomMaps['uses']['get']> }) {
   const { id, stage, since, detail, address, mac, measures, flags, reached = {} } = machine;
   const stages = Object.entries(reached).sort(([, one], [, other]) => one - other);
   const facts = {

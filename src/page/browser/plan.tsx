@@ -1,15 +1,14 @@
 // Draws the room as a plan, and takes the clicks, drags and keys on it.
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { Job, Place } from '../shapes.ts';
+import type { Job, Place, RoomMaps } from '../shapes.ts';
 import { columnsIn, dragFrame, dragJob, dragMachine, type Floor } from './gestures.ts';
 import { JobTip } from './jobs.tsx';
 import { afterPutting, arranged, cell, corner, dotCorner, dotsMax, extent, neighbour } from './layout.ts';
 import { Dot, Tile } from './tile.tsx';
-import type { Shown } from './use-room.ts';
 import { jobName } from './words.ts';
 
 interface PlanProps {
-  readonly room: Shown;
+  readonly room: RoomMaps;
   readonly selected: readonly string[];
   readonly isArranging: boolean;
   /** The jobs whose moves this page has ordered, until the server answers. */

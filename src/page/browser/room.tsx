@@ -1,6 +1,6 @@
 // Lays out the page: the head with its totals, the plan, and beside it what needs somebody.
-import { useState } from 'preact/hooks';
-import type { Session } from '../shapes.ts';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import type { RoomMaps, Session } from '../shapes.ts';
 import { Curves } from './curves.tsx';
 import { fieldsOf } from './forms.ts';
 import { Login } from './login.tsx';
@@ -9,11 +9,10 @@ import { type Act, moveJob, place } from './orders.ts';
 import { focusMachine, Plan } from './plan.tsx';
 import { Strangers } from './strangers.tsx';
 import { Troubles } from './troubles.tsx';
-import type { Shown } from './use-room.ts';
 import { counted, jobName, moodOf } from './words.ts';
 
 interface RoomProps {
-  readonly room: Shown;
+  readonly room: RoomMaps;
   readonly session: Session;
   readonly act: Act;
   readonly signIn: (credentials: object) => void;
@@ -28,6 +27,8 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
   const [moving, setMoving] = useState<ReadonlySet<string>>(new Set());
   const isSignedIn = session.user !== undefined;
   const selected = chosen.filter((name) => room.machines.has(name));
+  const side = useRef<HTMLElement>(null);
+  useEffect(() => void side.current?.scrollTo({ top: 0 }), [chosen]);
   const show = (names: readonly string[]): void => {
     select(names);
     focusMachine(names[0] ?? '');
@@ -81,7 +82,7 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
         )}
       </header>
       <main>
-        <aside>
+        <aside ref={side}>
           {isSignedIn && isArranging && <p class="hint">Drag each PC to where it stands, or move it with Shift and the arrow keys.</p>}
           {selected.length > 0 && <Machines names={selected} room={room} isSignedIn={isSignedIn} act={act} move={move} close={() => select([])} />}
           <Troubles room={room} isSignedIn={isSignedIn} act={act} show={show} />

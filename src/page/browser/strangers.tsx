@@ -1,7 +1,8 @@
 // Lists the machines that have asked and are not in the farm, and lets them in.
+
+import type { RoomMaps } from '../shapes.ts';
 import { fieldsOf } from './forms.ts';
 import { type Act, letIn, place } from './orders.ts';
-import type { Shown } from './use-room.ts';
 import { clock } from './words.ts';
 
 /** Strangers that are listed, the last seen first: a network with telephones has hundreds. */
@@ -17,7 +18,7 @@ async function welcome(mac: string, field: (name: string) => string): Promise<st
   return `${name} is in the farm, and boots at its next try`;
 }
 
-export function Strangers({ room, isSignedIn, act }: { readonly room: Shown; readonly isSignedIn: boolean; readonly act: Act }) {
+export function Strangers({ room, isSignedIn, act }: { readonly room: RoomMaps; readonly isSignedIn: boolean; readonly act: Act }) {
   if (room.strangers.size === 0) return null;
   const newest = new Set(
     [...room.strangers]

@@ -1,13 +1,12 @@
 // Lists what needs somebody: the troubles that the server sees now, and the findings of `farm doctor` about the server itself.
 import { useState } from 'preact/hooks';
-import type { Trouble } from '../shapes.ts';
+import type { RoomMaps, Trouble } from '../shapes.ts';
 import { ask } from './ask.ts';
 import type { Act } from './orders.ts';
-import type { Shown } from './use-room.ts';
 import { counted } from './words.ts';
 
 interface TroublesProps {
-  readonly room: Shown;
+  readonly room: RoomMaps;
   readonly isSignedIn: boolean;
   readonly act: Act;
   readonly show: (names: readonly string[]) => void;

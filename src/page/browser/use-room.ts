@@ -1,18 +1,17 @@
 // Follows the room by the server's events.
 import { useEffect, useState } from 'preact/hooks';
-import type { Room } from '../shapes.ts';
+import type { Room, RoomMaps } from '../shapes.ts';
 import { apiPath } from './ask.ts';
 
-/** The room with a Map for each part. A part that has not changed stays the same object, and so does an item. */
-export type Shown = { readonly [Part in keyof Room]: ReadonlyMap<string, Room[Part][string]> };
 type Change = { readonly [Part in keyof Room]?: Record<string, Room[Part][string] | null> };
 
-const empty: Shown = { machines: new Map(), strangers: new Map(), troubles: new Map(), places: new Map(), uses: new Map(), jobs: new Map() };
+const empty: RoomMaps = { machines: new Map(), strangers: new Map(), troubles: new Map(), places: new Map(), uses: new Map(), jobs: new Map() };
 /** Milliseconds without an event after which the server counts as gone: it sends one every second. */
 const silenceMax = 10_000;
 const retryAfter = 2000;
 
-function changed(room: Shown, change: Change): Shown {
+/** A part that has not changed stays the same object, and so does an item. */
+function changed(room: RoomMaps, change: Change): RoomMaps {
   const parts = Object.entries(change).map(([part, items]) => {
     const next = new Map<string, unknown>(room[part as keyof Room]);
     for (const [key, item] of Object.entries(items)) {
@@ -25,8 +24,8 @@ function changed(room: Shown, change: Change): Shown {
 }
 
 /** Connects anew when `user` changes. `onBreak` is called when the events break off, which they also do at the end of a login. */
-export function useRoom(user: string | undefined, onBreak: () => void): { readonly room: Shown | undefined; readonly isLive: boolean } {
-  const [room, setRoom] = useState<Shown>();
+export function useRoom(user: string | undefined, onBreak: () => void): { readonly room: RoomMaps | undefined; readonly isLive: boolean } {
+  const [room, setRoom] = useState<RoomMaps>();
   const [isLive, setLive] = useState(true);
   useEffect(() => {
     let events: EventSource | undefined;
