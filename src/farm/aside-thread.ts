@@ -10,6 +10,7 @@ export interface AsideTasks {
   readonly readFarm: typeof readFarm;
   readonly imageFaults: typeof imageFaults;
   readonly makeHomes: typeof makeHomes;
+  readonly replaceFile: (file: { readonly path: string; readonly text: string }) => void;
 }
 
 /** Loads only the files of the task that is wanted. */
@@ -21,6 +22,10 @@ async function taskOf(name: keyof AsideTasks): Promise<AsideTasks[keyof AsideTas
       return (await import('./images/image-faults.ts')).imageFaults;
     case 'makeHomes':
       return (await import('./people/make-homes.ts')).makeHomes;
+    case 'replaceFile': {
+      const { replaceFile } = await import('./edit/edit-config.ts');
+      return ({ path, text }: Parameters<AsideTasks['replaceFile']>[0]) => replaceFile(path, text, 0o644);
+    }
   }
 }
 

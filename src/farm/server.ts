@@ -188,7 +188,7 @@ class FarmServer implements Service {
   /** Makes the certificate for HTTPS, and serves the page on a local socket of its own: the control socket takes orders without a login. */
   private async startPage(): Promise<void> {
     const { directory, log, clock } = this.options;
-    await makeOwnCertificate(this.live.published.farm, clock.now());
+    await makeOwnCertificate(this.live.published.farm, clock.now(), log);
     const routes: HttpRoutes = async (request) => (this.page.has(request.path) ? this.page.answer(request) : undefined);
     this.services.push(await startHttpServer({ socketPath: pageSocket(directory), routes, log, clock }));
   }

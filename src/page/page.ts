@@ -1,5 +1,8 @@
 // Serves the page: its files, its API and /metrics. `farm serve` asks here before it looks for a boot file.
+
+import { fullBudget } from '../base/budget.ts';
 import type { Clock } from '../base/clock.ts';
+import { sentence } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { HttpAnswer } from '../boot/http/answers.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
@@ -47,6 +50,7 @@ const guards = {
 export function openPage(parts: PageParts, { files: directory, command, recentLog, log, clock }: PageOptions): Page {
   const { live, status, reportOf } = parts;
   const planFile = new PlanFile(live);
+  const audience = (room: () => RoomMaps): Audience => ({ room, watchers: new Watchers(room, log) });
   const everybody = audience(() => openRoom(status(), clock.now()));
   let fill = roomFiller(live.published.farm, reportOf);
   live.onPublish(({ farm }) => {
@@ -59,11 +63,16 @@ export function openPage(parts: PageParts, { files: directory, command, recentLo
     tokens: new Tokens(live.directory),
     passwords: new Passwords(),
     lastHour: new LastHour(),
+    refusedLogins: fullBudget(clock.now()),
   };
   const sampling = setInterval(() => {
-    const { nodes } = status();
-    const jobs = nodes.filter(isReporting).reduce((sum, { name }) => sum + (reportOf(name)?.jobs?.length ?? 0), 0);
-    api.lastHour.sample(nodes, jobs, clock.now());
+    try {
+      const { nodes } = status();
+      const jobs = nodes.filter(isReporting).reduce((sum, { name }) => sum + (reportOf(name)?.jobs?.length ?? 0), 0);
+      api.lastHour.sample(nodes, jobs, clock.now());
+    } catch (error) {
+      log('error', 'page.failed', { reason: sentence(error) });
+    }
   }, sampleEvery).unref();
 
   async function answerTo(request: HttpRequest): Promise<HttpAnswer> {
@@ -84,8 +93,4 @@ export function openPage(parts: PageParts, { files: directory, command, recentLo
       for (const { watchers } of [everybody, signedIn]) watchers.close();
     },
   };
-}
-
-function audience(room: () => RoomMaps): Audience {
-  return { room, watchers: new Watchers(room) };
 }

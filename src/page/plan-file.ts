@@ -2,7 +2,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, sentence } from '../base/errors.ts';
-import { replaceFile } from '../farm/edit/edit-config.ts';
+import { aside } from '../farm/aside.ts';
 import type { FollowedFarm, Published } from '../farm/published/live.ts';
 import { type Plan, planName, readPlan, withPlaces } from './plan.ts';
 import type { Place } from './shapes.ts';
@@ -12,6 +12,7 @@ const bytesMax = 1024 * 1024;
 export class PlanFile {
   private readonly live: FollowedFarm;
   private readonly path: string;
+  private writing: Promise<void> = Promise.resolve();
   private last: { readonly stamp: string; readonly published: Published; readonly plan: Plan } | undefined;
 
   constructor(live: FollowedFarm) {
@@ -34,14 +35,11 @@ export class PlanFile {
     }
   }
 
-  /** Throws `FarmError` `plan.taken`, `plan.unreadable`. */
-  place(moves: ReadonlyMap<string, Place>): void {
-    const { byName } = this.live.published;
-    replaceFile(
-      this.path,
-      withPlaces(this.text(), moves, (name) => byName.has(name)),
-      0o644,
-    );
+  /** Writes after all earlier changes, in another thread: the sync may take long. Throws `FarmError` `plan.taken`, `plan.unreadable`. */
+  place(moves: ReadonlyMap<string, Place>): Promise<void> {
+    const write = () => aside('replaceFile', { path: this.path, text: withPlaces(this.text(), moves, (name) => this.live.published.byName.has(name)) });
+    this.writing = this.writing.then(write, write);
+    return this.writing;
   }
 
   private text(): string {

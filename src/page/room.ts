@@ -11,7 +11,7 @@ import type { Job, Machine, Room, RoomMaps, Trouble } from './shapes.ts';
 /** Returns the room for everybody: nothing in it is missing from /status. */
 export function openRoom(status: FarmStatus, now: number): RoomMaps {
   return {
-    machines: new Map(status.nodes.map((node) => [node.name, machineOf(node)])),
+    machines: new Map(status.nodes.map((node) => [node.name, machineOf(node, now)])),
     strangers: new Map(status.unknown.map(({ mac, detail, lastSeen }) => [mac, { detail, lastSeen }])),
     troubles: new Map(bySentence(troublesOf(status, now))),
     places: new Map(),
@@ -79,12 +79,16 @@ function bySentence(troubles: readonly Trouble[]): readonly (readonly [string, T
   return troubles.map((trouble) => [trouble.says, trouble]);
 }
 
-function machineOf(node: NodeStatus): Machine {
-  const { id, address, mac, stage, detail, since, reached, agent } = node;
+/** Milliseconds without a sign after which a machine is no longer in its loader. */
+const loaderTime = 300_000;
+
+function machineOf(node: NodeStatus, now: number): Machine {
+  const { id, address, mac, stage, detail, since, lastSeen = 0, reached, agent } = node;
+  const isAway = (stage === 'dhcp' || stage === 'loader' || stage === 'menu') && now - lastSeen > loaderTime;
   const facts = isReporting(node) ? node.cluster?.facts : undefined;
   const flags: string[] = flagNames.filter((name) => facts?.flags[name] === true);
   if (stage === 'up' && agent?.takesJobs === false) flags.push('nojobs');
-  return { id, address, mac, stage, detail, since, reached, flags, measures: measuresOf(node) };
+  return { id, address, mac, stage, detail, since, isAway, reached, flags, measures: measuresOf(node) };
 }
 
 /** Returns undefined for a machine that does not report, or is quiet. */

@@ -14,6 +14,7 @@ const machineShape = z.object({
   stage: z.enum(['off', 'silent', ...bootStages]),
   detail: z.string().optional(),
   since: time.optional(),
+  isAway: z.boolean().describe('true if no kernel has followed the loader for minutes: mostly the machine runs its own disk, or is off'),
   reached: z.partialRecord(z.enum(bootStages), time).optional().describe('the stages of this boot'),
   flags: z.array(z.string()).describe('as in farm status'),
   measures: z

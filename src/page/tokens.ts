@@ -1,11 +1,10 @@
 // Keeps the logins of the page. Each is a file in state/page-tokens/ that is named by the SHA-256 of its token, and has its end and its user.
 import { createHash, randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemCode } from '../base/errors.ts';
 import { giveToOwner, makeOwnedDirectory } from '../base/owner.ts';
 import { stateDirectory } from '../farm/config/directory.ts';
-import { replaceFile } from '../farm/edit/edit-config.ts';
 
 export interface Login {
   readonly user: string;
@@ -25,7 +24,8 @@ export class Tokens {
     makeOwnedDirectory(this.directory, 0o700);
     for (const path of this.paths()) if (readLogin(path, now) === undefined) rmSync(path, { force: true });
     const token = randomBytes(32).toString('base64url');
-    replaceFile(this.pathOf(token), `${until} ${user}\n`, 0o600);
+    // No service may wait for a sync. A login that a loss of power takes is made again.
+    writeFileSync(this.pathOf(token), `${until} ${user}\n`, { mode: 0o600 });
     giveToOwner(this.pathOf(token), this.directory);
     return token;
   }

@@ -1,4 +1,7 @@
 // Keeps browsers up to date: sends each the whole room once, and then every second what has changed.
+import type { Ipv4 } from '../base/addresses.ts';
+import { sentence } from '../base/errors.ts';
+import type { Log } from '../base/log.ts';
 import type { EventSource, EventStream } from '../boot/http/events.ts';
 import { roomJson } from './room.ts';
 import type { RoomMaps } from './shapes.ts';
@@ -7,28 +10,35 @@ import type { RoomMaps } from './shapes.ts';
 const lookEvery = 1000;
 /** Most browsers that see the same room at once. */
 const watchersMax = 64;
+const watchersOfClientMax = 16;
+
+interface Watcher {
+  readonly client: Ipv4 | undefined;
+  readonly mayGoOn: () => boolean;
+}
 
 /** All who see the same room: those with a login, or those without. */
 export class Watchers {
   private readonly room: () => RoomMaps;
-  /** The streams, each with a function that tells if it may go on. */
-  private readonly streams = new Map<EventStream, () => boolean>();
+  private readonly log: Log;
+  private readonly streams = new Map<EventStream, Watcher>();
   /** The room that all streams have; undefined while there are none. */
   private sent: RoomMaps | undefined;
   private timer: NodeJS.Timeout | undefined;
 
-  constructor(room: () => RoomMaps) {
+  constructor(room: () => RoomMaps, log: Log) {
     this.room = room;
+    this.log = log;
   }
 
-  get isFull(): boolean {
-    return this.streams.size >= watchersMax;
+  isFullFor(client: Ipv4 | undefined): boolean {
+    return this.streams.size >= watchersMax || [...this.streams.values()].filter((each) => each.client === client).length >= watchersOfClientMax;
   }
 
-  source(mayGoOn: () => boolean): EventSource {
+  source(watcher: Watcher): EventSource {
     return (stream) => {
       this.sent ??= this.room();
-      this.streams.set(stream, mayGoOn);
+      this.streams.set(stream, watcher);
       this.timer ??= setInterval(() => this.look(), lookEvery).unref();
       stream.send('room', JSON.stringify(roomJson(this.sent)));
       return () => this.remove(stream);
@@ -37,7 +47,17 @@ export class Watchers {
 
   /** Sends the changes, also if there are none: a browser that hears nothing knows that the server is gone. */
   look(): void {
-    for (const [stream, mayGoOn] of this.streams) if (!mayGoOn()) this.end(stream);
+    try {
+      this.sendChanges();
+    } catch (error) {
+      // An error in a timer would end the server. Browsers connect again by themselves.
+      this.log('error', 'page.failed', { reason: sentence(error) });
+      this.close();
+    }
+  }
+
+  private sendChanges(): void {
+    for (const [stream, { mayGoOn }] of this.streams) if (!mayGoOn()) this.end(stream);
     if (this.sent === undefined) return;
     const next = this.room();
     const change = changeText(this.sent, next);

@@ -61,7 +61,7 @@ beforeEach(() => {
       ordered: ({ name }) => action ?? actions.current(name, now),
     });
   handed = handOut({ files: bootFiles(live, plan, scriptTemplate()), actions, sightings, live, clock });
-  const routes = farmRoutes({ page: { has: () => false }, live, actions, sightings, handOut: handed, clock } as RouteParts);
+  const routes = farmRoutes({ page: { has: () => false }, live, actions, sightings, handOut: handed, clock } as unknown as RouteParts);
   http = (path, client) => routes({ method: 'GET', path, query: new URLSearchParams(), client } as Parameters<typeof routes>[0]);
   const noteAnswer = noteAnswers(actions, clock);
   dhcp = (client, event) => {

@@ -105,8 +105,10 @@ describe('a login', () => {
     expect(bootOfFirst()).toBe('default');
   });
 
-  it('changes nothing after the logout, or after its time', () => {
-    const cookie = cookieOf({ token: newToken() });
+  it('changes nothing after the logout, or after its time; its link does not log in again', () => {
+    const token = newToken();
+    const cookie = cookieOf({ token });
+    expect(refusal(`${https}/api/v1/session`, ...json({ token }))).toBe('401 page.login');
     expect(curl(`${https}/api/v1/logout`, ...cookie, ...json({})).head).toContain('Max-Age=0');
     const ended = new Tokens(room.directory).make({ user: 'ann', until: Date.now() - 1 }, 0);
     for (const old of [cookie, ['-H', `Cookie: farm-lab=${ended}`]]) expect(refusal(`${https}/api/v1/boot`, ...old, ...localBoot)).toBe('401 page.login');
@@ -134,7 +136,7 @@ describe('a login', () => {
     expect(bootOfFirst()).toBe('local');
     expect(await room.server.heard('page.order', ({ path, refused }) => path === '/api/v1/boot' && refused === undefined)).toMatchObject({
       client: elsewhere,
-      question: localBoot.at(-1),
+      question: '{"action":"local","nodes":"n1"}',
     });
     expect(curl(`${http}/api/v1/boot`, '--interface', serverAddress, ...bearer, ...json({ nodes: ['n1'], action: 'default' })).status).toBe(200);
     expect(bootOfFirst()).toBe('default');

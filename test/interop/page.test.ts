@@ -68,8 +68,10 @@ describe('the page', { timeout: 180_000 }, () => {
       .filter({ hasText: /simulate of ann.*64 MB.*nothing holds it/s })
       .waitFor();
     await dragTo(dot('1-100-7'), tile(page, 'n2'));
+    await notice(page, 'runs on n2 now');
     await dot('1-100-7', 'on n2').waitFor();
     await dragTo(dot('1-100-7'), { x: 300, y: 710 });
+    await notice(page, 'runs on n1 now');
     await dot('1-100-7', 'on n1').waitFor();
   });
 
@@ -80,6 +82,7 @@ describe('the page', { timeout: 180_000 }, () => {
     await page.getByText('simulate of ann').first().press('Enter');
     await page.getByLabel('Move to').press('ArrowDown');
     await page.getByRole('button', { name: 'Move' }).press('Enter');
+    await notice(page, 'runs on n3 now');
     await dot('2-100-7', 'on n3').waitFor();
   });
 
@@ -90,6 +93,7 @@ describe('the page', { timeout: 180_000 }, () => {
     expect(rows()).toBe('n6 n2 n3 n4 n5\nn1\n');
     await expect.poll(async () => (await tile(page, 'n1').boundingBox())?.y, soon).toBe(((await tile(page, 'n2').boundingBox())?.y ?? 0) + 132);
     await tile(page, 'n1').press('Shift+ArrowRight');
+    await notice(page, 'kept in room.txt');
     await expect.poll(rows, soon).toBe('n6 n2 n3 n4 n5\n. n1\n');
     await page.getByRole('button', { name: 'Arrange' }).click();
     writeFileSync(planFile(), 'n1 n2 . n3\nn4 n5 . n6 # the window\nn77\n');
@@ -107,14 +111,17 @@ describe('the page', { timeout: 180_000 }, () => {
     const ordered: readonly { node: string; once?: string }[] = JSON.parse(farm(room.directory, 'boot', '--json'));
     expect(ordered.filter(({ once }) => once === 'local').map(({ node }) => node)).toEqual(['n1', 'n2', 'n4', 'n5']);
     await page.getByRole('button', { name: 'Restart' }).click();
+    await notice(page, 'restart is ordered');
     await room.agents.heard('reboot', ({ node }) => node === 'n5');
     await page.getByRole('button', { name: 'Close' }).first().click();
   });
 
   it('gives a machine another image, shuts it down, and says what Wake-on-LAN cannot do', async () => {
     await press(page, 'n6', 'Set image');
+    await notice(page, 'from the next boot on');
     await page.getByRole('definition').filter({ hasText: 'other' }).waitFor();
     await press(page, 'n6', 'Shut down');
+    await notice(page, 'shutdown is ordered');
     await room.agents.heard('poweroff', ({ node }) => node === 'n6');
     await press(page, 'n6', 'Cut power');
     await notice(page, 'n6: Wake-on-LAN can only switch on');

@@ -62,7 +62,7 @@ it('drags a running counter from n1 to n2 and home, and no number is missing or 
     await page.screenshot({ path: join(process.env['UPDATE_GOLDEN'] === undefined ? three.directory : join(top, 'docs'), `page-${colorScheme}.png`) });
   }
   await dragTo(counter('n2'), { x: 300, y: 550 });
-  await counter('n1').waitFor();
+  await notice(page, 'The job runs on n1 now');
   const counted = 'N=$(wc -l < /run/count); [ $N -gt 5 ] && seq $N | cmp - /run/count && echo each once';
   expect(await three.on('n1', `touch /run/enough; wait $P; echo status $?; ${counted}`)).toBe('status 0\neach once');
 });
@@ -84,10 +84,13 @@ it('shuts a machine down, switches it on, and lets it in when it has become a st
   const state = async () => (await three.lab.status()).machines.find(({ name }) => name === 'n3')?.state;
   await tile(page, 'n3', 'n3, up').waitFor();
   await press(page, 'n3', 'Shut down');
+  await notice(page, 'shutdown is ordered');
   await expect.poll(state, { timeout: 300_000, interval: 1000 }).toBe('stopped');
   await press(page, 'n3', 'Switch on');
-  await tile(page, 'n3', 'n3, kernel').waitFor();
+  await notice(page, 'on is ordered');
+  await page.getByRole('button', { name: /^n3, (kernel|root|agent|up)/ }).waitFor();
   await press(page, 'n3', 'Cut power');
+  await notice(page, 'off is ordered');
   await expect.poll(state, { timeout: 60_000 }).toBe('stopped');
   farm(three.directory, 'node', 'remove', 'n3');
   const form = page.getByRole('form', { name: 'Let 52:54:00:aa:02:03 in' });

@@ -1,5 +1,6 @@
 // The room as the server makes it from the status: troubles, events, the last hour and metrics.
 import { expect, test } from 'vitest';
+import { silentLog } from '../../src/base/log.ts';
 import { nodeFindings } from '../../src/farm/explain/doctor-nodes.ts';
 import type { FarmStatus, NodeStatus } from '../../src/farm/machines/status.ts';
 import { LastHour } from '../../src/page/last-hour.ts';
@@ -23,9 +24,12 @@ test('nodes with the same trouble share one finding, and those that are off, boo
 
 test('a browser gets the room once, then only changes, and nothing after its login has ended', () => {
   let [status, isSignedIn] = [statusOf(node(1, 'up'), node(2, 'up'), node(3, 'up')), true];
-  const watchers = new Watchers(() => openRoom(status, 0));
+  const watchers = new Watchers(() => openRoom(status, 0), silentLog);
   const heard: unknown[] = [];
-  watchers.source(() => isSignedIn)({ send: (event, data) => heard.push([event, JSON.parse(data)]), end: () => heard.push('end') });
+  watchers.source({ client: undefined, mayGoOn: () => isSignedIn })({
+    send: (event, data) => heard.push([event, JSON.parse(data)]),
+    end: () => heard.push('end'),
+  });
   expect(heard.splice(0)).toEqual([['room', roomJson(openRoom(status, 0))]]);
   watchers.look();
   status = statusOf(node(1, 'up'), node(2, 'up', 1));
@@ -33,6 +37,28 @@ test('a browser gets the room once, then only changes, and nothing after its log
   isSignedIn = false;
   watchers.look();
   expect(heard).toEqual([['change', {}], ['change', { machines: { n2: openRoom(status, 0).machines.get('n2'), n3: null } }], 'end']);
+});
+
+test('a login that cannot be read ends the streams, and not the server', () => {
+  const heard: string[] = [];
+  const watchers = new Watchers(
+    () => openRoom(statusOf(), 0),
+    (_level, event) => heard.push(event),
+  );
+  const mayGoOn = (): never => {
+    throw new Error('EMFILE');
+  };
+  watchers.source({ client: undefined, mayGoOn })({ send: () => {}, end: () => heard.push('end') });
+  watchers.look();
+  expect(heard).toEqual(['page.failed', 'end']);
+});
+
+test('a machine that has left its loader for its own disk is away after some minutes', () => {
+  const isAway = (now: number) => [...openRoom(statusOf(node(1, 'menu'), node(2, 'root')), now).machines.values()].map((machine) => machine.isAway);
+  expect([isAway(60_000), isAway(3_600_000)]).toEqual([
+    [false, false],
+    [true, false],
+  ]);
 });
 
 test('the last hour has 360 values, the oldest first, with gaps where a machine did not report', () => {

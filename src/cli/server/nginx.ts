@@ -2,6 +2,7 @@
 import { renameSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Command } from 'commander';
+import { openLog } from '../../base/log.ts';
 import { proxySecret } from '../../boot/http/forwarded.ts';
 import { nginxConfiguration } from '../../boot/http/nginx.ts';
 import { loadFarm } from '../../farm/config/config.ts';
@@ -20,7 +21,7 @@ export function nginxCommand(): Command {
     .action(async (options: { out?: string; backend: number }, command: Command) => {
       const directory = resolve(farmDirectory(command));
       const farm = loadFarm(directory);
-      await makeOwnCertificate(farm, Date.now());
+      await makeOwnCertificate(farm, Date.now(), openLog('pretty', process.stderr));
       const text = configuration(farm, directory, options.backend);
       if (options.out === undefined) {
         process.stdout.write(text);

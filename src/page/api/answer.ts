@@ -1,6 +1,6 @@
 // Answers a request to the API: finds its operation, checks origin and login, and turns errors into JSON.
 import * as z from 'zod';
-import { FarmError, sentence, WireError } from '../../base/errors.ts';
+import { FarmError, systemCode, WireError } from '../../base/errors.ts';
 import type { HttpAnswer } from '../../boot/http/answers.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
 import { isCrossOrigin, isPrivate, tokenOf } from '../visitor.ts';
@@ -33,12 +33,19 @@ export async function answerApi(request: HttpRequest, api: Api): Promise<HttpAns
   try {
     return { ...(await carryOut(request, api, headers)), headers };
   } catch (caught) {
-    const error = caught instanceof WireError ? new FarmError('page.invalid', caught.message) : caught;
+    const error = farmErrorOf(caught);
     if (!(error instanceof FarmError)) throw error;
     const { code, message, hint } = error;
     if (code === 'page.login') headers['WWW-Authenticate'] = 'Bearer';
     return { kind: 'json', status: statuses[code] ?? 409, value: { error: { code, message, hint } }, headers };
   }
+}
+
+/** Gives a body that is no JSON, and a full disk, a code. Other errors stay as they are. */
+function farmErrorOf(error: unknown): unknown {
+  if (error instanceof WireError) return new FarmError('page.invalid', error.message);
+  const isFull = !(error instanceof FarmError) && ['ENOSPC', 'EDQUOT', 'EROFS'].includes(systemCode(error) ?? '');
+  return isFull ? new FarmError('page.refused', "the server's disk is full or read-only", 'on the server: df -h', error) : error;
 }
 
 async function carryOut(request: HttpRequest, api: Api, headers: Call['headers']): Promise<HttpAnswer> {
@@ -48,14 +55,7 @@ async function carryOut(request: HttpRequest, api: Api, headers: Call['headers']
   if (operation.isOpen) return operation.run({ api, request, name, login, headers });
   needPrivacy({ api, request });
   if (login === undefined) throw new FarmError('page.login', 'this needs a login', 'on the server: farm page token');
-  const running = operation.run({ api, request, name, login, headers });
-  if (operation.method === 'GET') return running;
-  const refused = await running.then(() => undefined, sentence);
-  // A line for a console may be a password.
-  const question = operation.path.endsWith('/console') ? undefined : String(request.body).slice(0, 400);
-  api.log('info', 'page.order', { client: request.client, user: login.user, path: request.path, question, refused });
-  api.signedIn.watchers.look();
-  return running;
+  return operation.run({ api, request, name, login, headers });
 }
 
 function loginOf(request: HttpRequest, { live, tokens, clock }: Api): Call['login'] {

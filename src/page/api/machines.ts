@@ -43,7 +43,7 @@ export const machineOperations: readonly Operation[] = [
     text: consoleText(await inLab(call)),
   })),
   order(
-    { path: '/nodes/{name}/console', summary: 'Types a line at the console of a machine in a lab', question: line, answer: nothing },
+    { path: '/nodes/{name}/console', summary: 'Types a line at the console of a machine in a lab', question: line, isSecret: true, answer: nothing },
     async (typed, call) => {
       await typeLine(await inLab(call), typed.line);
       return {};

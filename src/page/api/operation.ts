@@ -1,12 +1,14 @@
 // Defines an operation of the API: its way, its rights, the shapes of its question and answer, and its work.
 import * as z from 'zod';
+import type { Budget } from '../../base/budget.ts';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError } from '../../base/errors.ts';
+import { FarmError, sentence } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 import type { Log } from '../../base/log.ts';
 import type { HttpAnswer } from '../../boot/http/answers.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
 import type { Node } from '../../farm/config/farm.ts';
+import { foldNames } from '../../farm/config/host-range.ts';
 import type { PageParts } from '../../farm/page-parts.ts';
 import type { Commands } from '../commands.ts';
 import type { LastHour } from '../last-hour.ts';
@@ -35,6 +37,8 @@ export interface Api extends PageParts {
   readonly planFile: PlanFile;
   readonly lastHour: LastHour;
   readonly recentLog: RecentLog;
+  /** Limits the lines of the log about wrong tokens and passwords, which anybody can send. */
+  refusedLogins: Budget;
   readonly log: Log;
   readonly clock: Clock;
 }
@@ -69,11 +73,35 @@ export function reading<Answer>(head: Head<Answer>, work: (call: Call) => NoInfe
   return { ...head, method: 'GET', run: async (call) => ({ kind: 'json', value: await work(call) }) };
 }
 
-export function order<Question, Answer>(
-  head: Head<Answer> & { readonly question: z.ZodType<Question> },
+/** Orders that need a login are logged, and browsers see their effect at once. `isSecret` keeps the question out of the log. */
+export function order<Question extends object, Answer>(
+  head: Head<Answer> & { readonly question: z.ZodType<Question>; readonly isSecret?: true },
   work: (question: Question, call: Call) => NoInfer<Answer> | Promise<NoInfer<Answer>>,
 ): Operation {
-  return { ...head, method: 'POST', run: async (call) => ({ kind: 'json', value: await work(questionOf(call.request, head.question), call) }) };
+  async function run(call: Call): Promise<HttpAnswer> {
+    const { api, request, login } = call;
+    const question = questionOf(request, head.question);
+    const working = (async () => work(question, call))();
+    if (!head.isOpen) {
+      const refused = await working.then(() => undefined, sentence);
+      api.log('info', 'page.order', {
+        client: request.client,
+        user: login?.user,
+        path: request.path,
+        question: head.isSecret ? undefined : brief(question),
+        refused,
+      });
+      api.signedIn.watchers.look();
+    }
+    return { kind: 'json', value: await working };
+  }
+  return { ...head, method: 'POST', run };
+}
+
+/** Writes a question for the log, with its nodes as a set: n[1-500]. */
+function brief(question: object): string {
+  const { nodes, ...rest } = { nodes: undefined, ...question };
+  return JSON.stringify(Array.isArray(nodes) ? { ...rest, nodes: foldNames(nodes) } : rest).slice(0, 1000);
 }
 
 /** Throws `FarmError` `page.invalid`, and `WireError` for a body that is no JSON. */

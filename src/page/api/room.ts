@@ -30,8 +30,8 @@ export const roomOperations: readonly Operation[] = [
       question: z.strictObject({ places: z.record(z.string(), placeShape) }),
       answer: nothing,
     },
-    ({ places }, { api }) => {
-      api.planFile.place(new Map(Object.entries(places).map(([name, place]) => [nodeNamed(api, name).name, place])));
+    async ({ places }, { api }) => {
+      await api.planFile.place(new Map(Object.entries(places).map(([name, place]) => [nodeNamed(api, name).name, place])));
       return {};
     },
   ),
@@ -42,8 +42,9 @@ function audienceOf({ api, login }: Call): Audience {
 }
 
 function events(call: Call): HttpAnswer {
-  const { api, login } = call;
+  const { api, login, request } = call;
   const { watchers } = audienceOf(call);
-  if (watchers.isFull) throw new FarmError('page.busy', 'too many browsers look at this farm', 'close one of them');
-  return { kind: 'events', source: watchers.source(() => login === undefined || api.tokens.find(login.token, api.clock.now()) !== undefined) };
+  if (watchers.isFullFor(request.client)) throw new FarmError('page.busy', 'too many browsers look at this farm', 'close one of them');
+  const mayGoOn = (): boolean => login === undefined || api.tokens.find(login.token, api.clock.now()) !== undefined;
+  return { kind: 'events', source: watchers.source({ client: request.client, mayGoOn }) };
 }

@@ -1,5 +1,6 @@
 // The operations that begin and end a login.
 import * as z from 'zod';
+import { spend } from '../../base/budget.ts';
 import { FarmError } from '../../base/errors.ts';
 import { type Session, sessionShape } from '../shapes.ts';
 import type { Login } from '../tokens.ts';
@@ -19,7 +20,10 @@ const credentials = z.union([
 
 export const sessionOperations: readonly Operation[] = [
   reading({ path: '/session', summary: 'Who is logged in, and how one can log in', isOpen: true, answer: sessionShape }, (call) => sessionOf(call, call.login)),
-  order({ path: '/session', summary: 'Logs in, and sets a cookie', isOpen: true, question: credentials, answer: sessionShape }, signIn),
+  order(
+    { path: '/session', summary: 'Logs in, and sets a cookie; a token is used up by this', isOpen: true, question: credentials, answer: sessionShape },
+    signIn,
+  ),
   order({ path: '/logout', summary: 'Ends this login', question: nothing, answer: nothing }, (_, { api, request, login, headers }) => {
     if (login !== undefined) api.tokens.remove(login.token);
     headers['Set-Cookie'] = cookie(request, api.live.published.farm.name, '', 0);
@@ -47,13 +51,18 @@ async function signIn(given: z.infer<typeof credentials>, call: Call): Promise<S
   const { client } = request;
   const proved = await provedLogin(given, call);
   if (proved === undefined) {
-    api.log('warn', 'page.login-refused', { client, by: 'token' in given ? 'token' : 'password' });
-    if ('token' in given) throw new FarmError('page.login', 'this token is wrong, or has ended', 'on the server: farm page token');
+    const { allowed, suppressed, next } = spend(api.refusedLogins, api.clock.now());
+    api.refusedLogins = next;
+    if (allowed) api.log('warn', 'page.login-refused', { client, by: 'token' in given ? 'token' : 'password', suppressed: suppressed || undefined });
+    if ('token' in given)
+      throw new FarmError('page.login', 'this token is wrong, has ended, or has logged a browser in already', 'on the server: farm page token');
     throw new FarmError('page.login', 'name or password is wrong, or this account may not use the page', '`page.group` of farm.yaml names who may');
   }
   const now = api.clock.now();
   const login = { user: proved.user, until: Math.min(proved.until, now + loginTime) };
   headers['Set-Cookie'] = cookie(request, api.live.published.farm.name, api.tokens.make(login, now), Math.ceil((login.until - now) / 1000));
+  // The link with the token stays in the browser's history, where the next person at this PC finds it.
+  if ('token' in given) api.tokens.remove(given.token);
   api.log('info', 'page.login', { client, user: login.user });
   return sessionOf(call, login);
 }

@@ -7,7 +7,7 @@ import { fieldsOf } from './forms.ts';
 import { Jobs } from './jobs.tsx';
 import { type Act, boot, giveImage, namesText, type PowerWord, power } from './orders.ts';
 import { useAnswer } from './use-answer.ts';
-import { clock, counted, percent, size, span } from './words.ts';
+import { clock, counted, moodOf, percent, size, span } from './words.ts';
 
 interface MachinesProps {
   readonly names: readonly string[];
@@ -30,7 +30,7 @@ export function Machines({ names, room, isSignedIn, act, move, close }: Machines
         </button>
       </h2>
       {machine && <Facts machine={machine} use={room.uses.get(name)} />}
-      {isSignedIn && <Orders names={names} act={act} />}
+      {isSignedIn && <Orders names={names} running={names.filter((each) => isRunning(room.machines.get(each)))} act={act} />}
       {isSignedIn && machine && (
         <div key={name}>
           <Jobs name={name} room={room} move={move} />
@@ -71,11 +71,18 @@ const switches: readonly (readonly [PowerWord, string, string?])[] = [
 
 const bootActions = { local: 'its own disk (Windows)', default: 'the farm', memtest: 'a memory test', shell: 'a rescue shell' };
 
-function Orders({ names, act }: { readonly names: readonly string[]; readonly act: Act }) {
+function isRunning(machine: Machine | undefined): boolean {
+  return machine !== undefined && moodOf(machine) !== 'off';
+}
+
+function Orders({ names, running, act }: { readonly names: readonly string[]; readonly running: readonly string[]; readonly act: Act }) {
   const images = useAnswer<readonly string[]>('/images');
   const who = namesText(names);
   const switched = (word: PowerWord, label: string, warning: string | undefined): void => {
-    if (warning === undefined || confirm(`${label}: ${who}? ${warning}`)) void act(`${label}: ${who}`, power(names, word));
+    // In a whole room some PCs are off already, and have no agent to ask.
+    const meant = (word === 'shutdown' || word === 'restart') && running.length > 0 ? running : names;
+    const order = `${label}: ${namesText(meant)}`;
+    if (warning === undefined || confirm(`${order}? ${warning}`)) void act(order, power(meant, word));
   };
   const booted = (event: SubmitEvent): void => {
     const field = fieldsOf(event);
@@ -115,7 +122,9 @@ function Orders({ names, act }: { readonly names: readonly string[]; readonly ac
             ))}
           </select>
         </label>
-        <button type="submit">Set image</button>
+        <button type="submit" disabled={images.answer === undefined}>
+          Set image
+        </button>
         {images.refusal}
       </form>
     </>

@@ -3,6 +3,7 @@ import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { Session } from '../shapes.ts';
 import { ask, refusalText } from './ask.ts';
+import { Login } from './login.tsx';
 import type { Act } from './orders.ts';
 import { Room } from './room.tsx';
 import { useRoom } from './use-room.ts';
@@ -42,12 +43,12 @@ function App({ first, complaint }: { readonly first: Session; readonly complaint
     };
     void act(doing, changed());
   };
+  const signIn = (credentials: object): void => change('Logging in', '/session', credentials);
   return (
     <>
       <div role="alert">{!isLive && <p class="banner">The server does not answer. This is the room as it was.</p>}</div>
-      {room && (
-        <Room room={room} session={session} act={act} signIn={(given) => change('Logging in', '/session', given)} signOut={() => change('', '/logout', {})} />
-      )}
+      {room && <Room room={room} session={session} act={act} signIn={signIn} signOut={() => change('', '/logout', {})} />}
+      {!room && !isLive && session.user === undefined && <Login session={session} signIn={signIn} />}
       <div role="status">
         {notice.text !== '' && (
           <p class={`notice ${notice.kind}`}>
@@ -72,7 +73,8 @@ async function followLink(): Promise<string> {
 
 try {
   const complaint = await followLink();
-  render(<App first={await ask<Session>('/session')} complaint={complaint} />, document.body);
+  const session = await ask<Session>('/session');
+  render(<App first={session} complaint={session.user === undefined ? complaint : ''} />, document.body);
 } catch (error) {
   document.body.textContent = refusalText(error);
 }

@@ -2,7 +2,7 @@
 import { Component } from 'preact';
 import type { Machine } from '../shapes.ts';
 import { dotsMax } from './layout.ts';
-import { counted, moodOf, percent } from './words.ts';
+import { counted, moodOf, percent, stageWord } from './words.ts';
 
 abstract class Still<Props extends object> extends Component<Props> {
   override shouldComponentUpdate(next: Props): boolean {
@@ -26,7 +26,8 @@ interface TileProps {
 export class Tile extends Still<TileProps> {
   render() {
     const { name, machine, people, jobs, x, y, isSelected, isTroubled, isEntry } = this.props;
-    const { stage, measures, flags } = machine;
+    const { measures, flags } = machine;
+    const stage = stageWord(machine);
     const use = measures === undefined ? [] : [`processors ${percent(measures.busy)}`, `memory ${percent(measures.memoryUsed)}`];
     const label = [name, stage, isTroubled && 'needs somebody', ...flags, ...use, people, jobs > 0 && counted(jobs, 'job')].filter(Boolean).join(', ');
     return (

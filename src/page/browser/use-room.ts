@@ -52,10 +52,20 @@ export function useRoom(user: string | undefined, onBreak: () => void): { readon
       events.addEventListener('error', broken);
       next(broken, silenceMax);
     }
-    connect();
-    return () => {
+    const stop = (): void => {
       clearTimeout(timer);
       events?.close();
+    };
+    // A browser has six connections to a server for all its tabs, so hidden tabs give theirs up.
+    const follow = (): void => {
+      stop();
+      if (!document.hidden) connect();
+    };
+    follow();
+    document.addEventListener('visibilitychange', follow);
+    return () => {
+      document.removeEventListener('visibilitychange', follow);
+      stop();
     };
   }, [user]);
   return { room, isLive };

@@ -2,10 +2,15 @@
 import type { Job, Machine } from '../shapes.ts';
 
 /** The colour of a stage, as a class of page.css. The word stands beside the colour. */
-export function moodOf({ stage }: Machine): 'up' | 'off' | 'bad' | 'booting' {
+export function moodOf({ stage, isAway }: Machine): 'up' | 'off' | 'bad' | 'booting' {
   if (stage === 'up') return 'up';
-  if (stage === 'off' || stage === 'leaving') return 'off';
+  if (stage === 'off' || stage === 'leaving' || isAway) return 'off';
   return stage === 'silent' || stage === 'failed' ? 'bad' : 'booting';
+}
+
+export function stageWord({ stage, isAway }: Machine): string {
+  if (isAway) return 'away';
+  return stage === 'leaving' ? 'shut down' : stage;
 }
 
 export function percent(part: number): string {

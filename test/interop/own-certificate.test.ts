@@ -1,0 +1,33 @@
+// The certificate that farm makes with openssl: when it is kept, when it is made anew, and a renewal that fails.
+import { X509Certificate } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { parseFarm } from '../../src/farm/config/config.ts';
+import { makeOwnCertificate } from '../../src/farm/own-certificate.ts';
+import { standIn } from '../support/on-path.ts';
+
+const day = 86_400_000;
+
+it('is made anew near its end, for a new address and when it is damaged; if that fails, an old one stays', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'farm-certificate-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  mkdirSync(join(directory, 'state'));
+  const [path, events] = [join(directory, 'state/tls.pem'), [] as string[]];
+  const made = async (address: string, days = 0): Promise<string> => {
+    const farm = parseFarm(`name: lab\ntls: {}\nnetworks: { main: { interface: eth1, address: ${address}/24 } }\n`, directory);
+    await makeOwnCertificate(farm, Date.now() + days * day, (_level, event) => events.push(event));
+    return readFileSync(path, 'utf8');
+  };
+  const first = await made('10.11.0.1');
+  expect(statSync(path).mode & 0o777).toBe(0o600);
+  expect(await made('10.11.0.1', 700)).toBe(first);
+  expect(await made('10.11.0.1', 800)).not.toBe(first);
+  expect(new X509Certificate(await made('10.12.0.1')).subjectAltName).toBe('IP Address:10.12.0.1');
+  writeFileSync(path, '');
+  const last = await made('10.12.0.1');
+  expect(last).toContain('BEGIN CERTIFICATE');
+  onTestFinished(standIn('openssl', 'process.exit(1)').remove);
+  expect([await made('10.12.0.1', 800), events]).toEqual([last, ['tls.unrenewed']]);
+});
