@@ -2,7 +2,9 @@
 import { defineConfig } from 'vitest/config';
 
 const setupFiles = ['test/support/bounded-processes.ts'];
-const machines = { setupFiles, testTimeout: 600_000, hookTimeout: 900_000 };
+/** Vitest gives `expect.poll` one second, which a busy machine does not keep. A poll that succeeds ends at once. */
+const expect = { poll: { timeout: 15_000 } };
+const machines = { setupFiles, expect, testTimeout: 600_000, hookTimeout: 900_000 };
 /** Boot tests whose machines keep two processors busy. The others mostly have one machine, and run two at a time. */
 const clusters = ['test/machines/{cluster,farm,nodes,page,rival,shared,ways}.test.ts'];
 
@@ -14,6 +16,7 @@ export default defineConfig({
           name: 'unit',
           include: ['test/**/*.test.ts'],
           exclude: ['test/interop/**', 'test/machines/**', 'test/long/**'],
+          expect,
           testTimeout: 20_000,
           isolate: false, // half the processor time; a file leaves no global of its process changed
         },
@@ -23,6 +26,7 @@ export default defineConfig({
           name: 'interop',
           include: ['test/interop/**/*.test.ts'],
           setupFiles,
+          expect,
           testTimeout: 60_000,
           hookTimeout: 120_000,
           maxWorkers: 3, // most of these tests wait for a client's timers; each file has network namespaces and ports of its own

@@ -26,7 +26,7 @@ beforeAll(async () => {
 afterAll(async () => {
   execFileSync('umount', [join(directory, 'dev'), directory]);
   rmSync(directory, { recursive: true });
-  for (const path of [join(cgroups, 'holders'), cgroups]) await vi.waitUntil(() => isRemoved(path));
+  for (const path of [join(cgroups, 'holders'), cgroups]) await vi.waitUntil(() => isRemoved(path), { timeout: 10_000 });
 });
 
 function isRemoved(path: string): boolean {
@@ -118,7 +118,7 @@ test.skipIf(isSkipped)('all sessions of a job can be put before the others (need
   const cgroup = new Cgroup(join(cgroups, job.spec.id));
   const session = (pid: number | 'self'): string => readFileSync(`/proc/${pid}/autogroup`, 'utf8').trim();
   const sessions = async (): Promise<ReadonlySet<string>> => new Set(cgroup.pids().map(session));
-  await vi.waitUntil(async () => (await sessions()).size === 2);
+  await vi.waitUntil(async () => (await sessions()).size === 2, { timeout: 10_000 });
   for (const nice of [hurried, equal]) {
     cgroup.precede(nice);
     expect([...(await sessions())].map((text) => text.split(' ').slice(1).join(' '))).toEqual([`nice ${nice}`, `nice ${nice}`]);
@@ -139,7 +139,7 @@ test('Ctrl-Z in a terminal stops the program, which goes on when it is told to',
   job.input.write('one\n');
   await shows('one\r\none');
   job.input.write('\x1a');
-  await vi.waitUntil(() => processOf(job, 'cat')?.state === 'T');
+  await vi.waitUntil(() => processOf(job, 'cat')?.state === 'T', { timeout: 10_000 });
   const { group, foreground } = processOf(job, 'cat') ?? {};
   expect(foreground).toBe(group);
   await job.signal('SIGCONT');

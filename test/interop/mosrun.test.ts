@@ -66,6 +66,13 @@ async function sh(text: string, shell = 'bash'): Promise<string> {
   return `${said}[${code ?? signal}]`;
 }
 
+/** Waits for the number that a shell writes into a file. The shell makes the file first, so it is empty for a moment. */
+async function pidIn(name: string): Promise<number> {
+  const path = join(top, name);
+  await expect.poll(() => existsSync(path) && readFileSync(path, 'utf8').endsWith('\n')).toBe(true);
+  return Number(readFileSync(path, 'utf8'));
+}
+
 /** Somebody at a terminal. */
 class Terminal {
   readonly child: ChildProcessWithoutNullStreams;
@@ -332,8 +339,7 @@ describe('when an agent ends', () => {
   test('and had not found a node for a job yet, that has what was read for it', async () => {
     writeFileSync(join(top, '1/undecided'), '');
     const said = sh('echo $$ > early.pid; echo word > word; exec mosrun -b cat < word');
-    await expect.poll(() => existsSync(join(top, 'early.pid')), { timeout: 10_000 }).toBe(true);
-    await taken(Number(readFileSync(join(top, 'early.pid'), 'utf8')));
+    await taken(await pidIn('early.pid'));
     await new Promise((resolve) => setTimeout(resolve, 300)); // it is read
     await withoutAgent(() => rmSync(join(top, '1/undecided')));
     expect(await said).toBe('word\n[0]');
@@ -345,10 +351,11 @@ describe('when an agent ends', () => {
       const stat = readFileSync('/proc/self/stat', 'latin1');
       writeFileSync(join(place(1), 'agent'), `${process.pid} ${stat.slice(stat.lastIndexOf(')')).split(' ')[20]}\n`);
       said = sh('echo $$ > opens.pid; exec mosrun -2 echo it ran');
-      const files = () => join(place(1), readFileSync(join(top, 'opens.pid'), 'utf8').trim());
-      await expect.poll(() => existsSync(join(top, 'opens.pid')) && existsSync(files()), { timeout: 10_000 }).toBe(true);
-      const fds = ['ctl', 'in', 'ret'].map((name) => openSync(join(files(), name), constants.O_RDWR));
-      const hasOpened = () => sh(`ls -l /proc/${files().split('/').at(-1)}/fd | grep -c deputies`);
+      const pid = await pidIn('opens.pid');
+      const files = join(place(1), String(pid));
+      await expect.poll(() => existsSync(files)).toBe(true);
+      const fds = ['ctl', 'in', 'ret'].map((name) => openSync(join(files, name), constants.O_RDWR));
+      const hasOpened = () => sh(`ls -l /proc/${pid}/fd | grep -c deputies`);
       await expect.poll(hasOpened, { timeout: 10_000 }).toBe('4\n[0]');
       for (const fd of fds) closeSync(fd);
     });

@@ -110,7 +110,7 @@ describe('pipes', () => {
     writeSync(writer, text);
     closeSync(writer);
     const { pid = 0 } = job;
-    await vi.waitUntil(() => readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') T '));
+    await vi.waitUntil(() => readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') T '), { timeout: 10_000 });
     for (let time = 0; time < 2; time += 1) expect(lyingIn(pid, 0).toString() === text).toBe(true);
     job.kill('SIGCONT');
     const read: Buffer[] = [];
@@ -193,10 +193,10 @@ describe('pipes', () => {
     expect(await ended).toEqual([null, 'SIGPIPE']);
     err?.destroy();
     const held = () => readdirSync(`/proc/${holder.pid}/fd`).filter((fd) => ['4', '5'].includes(fd));
-    await vi.waitUntil(() => held().length === 0);
+    await vi.waitUntil(() => held().length === 0, { timeout: 10_000 });
     writeSync(status.writer, '141\n');
     closeSync(status.writer);
-    await vi.waitUntil(() => existsSync(join(directory, 'status')) && readFileSync(join(directory, 'status'), 'utf8') === '141\n');
+    await vi.waitUntil(() => existsSync(join(directory, 'status')) && readFileSync(join(directory, 'status'), 'utf8') === '141\n', { timeout: 10_000 });
     holder.kill('SIGKILL');
     rmSync(directory, { recursive: true });
   });

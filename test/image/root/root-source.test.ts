@@ -41,7 +41,7 @@ describe('a packed tar', () => {
   it.each(packers)('by %s is let go when its reader has seen enough', async (packer) => {
     const file = createReadStream(packed(packer));
     for await (const { path } of readTar(decompressed(file))) if (path === 'etc/') break;
-    await vi.waitFor(() => expect(file.destroyed).toBe(true));
+    await vi.waitFor(() => expect(file.destroyed).toBe(true), { timeout: 10_000 });
   });
 
   it.each(packers)('by %s that is cut off or damaged is refused by its name', async (packer) => {
