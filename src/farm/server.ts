@@ -19,7 +19,7 @@ import { askAgent } from './agent-call.ts';
 import { aside } from './aside.ts';
 import { bootFiles } from './boot-files.ts';
 import { type CardWatch, watchCards } from './card-watch.ts';
-import { controlSocket, pageSocket, stateDirectory } from './config/directory.ts';
+import { controlSocket, stateDirectory } from './config/directory.ts';
 import type { Network, Node } from './config/farm.ts';
 import { networkPool } from './config/places.ts';
 import { firstSharedOwner } from './config/shared.ts';
@@ -33,14 +33,13 @@ import { Registrar } from './machines/register.ts';
 import { Sightings } from './machines/sightings.ts';
 import type { FarmStatus } from './machines/status.ts';
 import { holdTrees, NfsProcesses } from './nfs-processes.ts';
-import { makeOwnCertificate } from './own-certificate.ts';
 import type { Page, PageParts } from './page-parts.ts';
 import { bootPlan, dhcpQuestions } from './planning.ts';
 import { LiveFarm, type Published } from './published/live.ts';
 import { nodesKey } from './published/values.ts';
 import { removePrivate } from './roots/private-directories.ts';
 import { farmRoutes, isRoutine } from './routes.ts';
-import { type ServiceName, type Shared, serviceNames, startBehindProxy, starters } from './services.ts';
+import { type ServiceName, type Shared, serviceNames, startBehindProxy, starters, startLocalPage } from './services.ts';
 
 export interface FarmServerOptions {
   readonly directory: string;
@@ -167,7 +166,7 @@ class FarmServer implements Service {
     const { behindProxy } = this.options;
     const wanted = ([...serviceNames, 'ndp'] as const).filter((name) => this.options.only.includes(name === 'ndp' ? 'dhcp' : name));
     const each = behindProxy === undefined ? wanted : wanted.filter((name) => name !== 'http');
-    if (wanted.includes('http')) await this.startPage();
+    if (wanted.includes('http')) this.services.push(await startLocalPage(this.page, this.shared));
     for (const network of live.published.farm.networks) {
       if (network.link.kind !== 'direct') continue;
       for (const name of each) {
@@ -183,14 +182,6 @@ class FarmServer implements Service {
     this.homeWatch.start();
     live.onPublish((published) => void this.prepareLeases(published));
     await imagesChecked;
-  }
-
-  /** Makes the certificate for HTTPS, and serves the page on a local socket of its own: the control socket takes orders without a login. */
-  private async startPage(): Promise<void> {
-    const { directory, log, clock } = this.options;
-    await makeOwnCertificate(this.live.published.farm, clock.now(), log);
-    const routes: HttpRoutes = async (request) => (this.page.has(request.path) ? this.page.answer(request) : undefined);
-    this.services.push(await startHttpServer({ socketPath: pageSocket(directory), routes, log, clock }));
   }
 
   private status(): FarmStatus {

@@ -15,11 +15,13 @@ import { startRouterAdvertiser } from '../ndp/server.ts';
 import { startNtpServer } from '../ntp/server.ts';
 import { startTftpServer } from '../tftp/server.ts';
 import { tftpBody } from './boot-files.ts';
-import { uploadDirectory } from './config/directory.ts';
+import { pageSocket, uploadDirectory } from './config/directory.ts';
 import type { Network } from './config/farm.ts';
 import type { HandOut } from './handed-out.ts';
 import type { Sightings } from './machines/sightings.ts';
 import type { NfsProcesses } from './nfs-processes.ts';
+import { makeOwnCertificate } from './own-certificate.ts';
+import type { Page } from './page-parts.ts';
 import { hearsDhcp, type LiveFarm } from './published/live.ts';
 import { ntpServers } from './published/values.ts';
 
@@ -109,6 +111,13 @@ export async function startBehindProxy(port: number, { live, routes, isRoutine, 
     log,
     clock,
   });
+}
+
+/** Makes the certificate for HTTPS, and serves the page on a local socket of its own: the control socket takes orders without a login. */
+export async function startLocalPage(page: Page, { live, log, clock }: Shared): Promise<Service> {
+  await makeOwnCertificate(live.published.farm, clock.now(), log);
+  const routes: HttpRoutes = async (request) => (page.has(request.path) ? page.answer(request) : undefined);
+  return startHttpServer({ socketPath: pageSocket(live.directory), routes, log, clock });
 }
 
 /** Returns the directory for uploads of the node with this address; undefined if it may not send files. */

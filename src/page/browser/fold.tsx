@@ -25,7 +25,8 @@ export function Printout({ path, every }: { readonly path: string; readonly ever
     isAtEnd.current = scrollHeight - scrollTop - clientHeight < 20;
   };
   return (
-    <pre class="printout" ref={box} onScroll={scrolled}>
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: the arrow keys scroll only what has the focus
+    <pre class="printout" tabIndex={0} ref={box} onScroll={scrolled}>
       {text}
     </pre>
   );
