@@ -1,6 +1,6 @@
 // Saves the machines of a running lab at one moment, and starts machines from what was saved.
 import { copyFileSync } from 'node:fs';
-import { FarmError } from '../base/errors.ts';
+import { FarmError, sentence } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { memoryFile, variablesFile } from './lab-files.ts';
 import type { LabPlan } from './lab-plan.ts';
@@ -30,10 +30,16 @@ export class Saving {
     if (this.saving !== undefined) throw new FarmError('lab.saving', 'the lab is being saved', 'try again in a moment');
   }
 
-  /** Stops machines and server, and writes the machines' memory into `directory`. The lab stands still then until `goOn`. Throws `FarmError` `lab.save`. */
-  save(directory: string): Promise<void> {
+  /**
+   * Stops machines and server, and writes the machines' memory into `directory`. The lab stands still then until `goOn`, or until `gone` settles: whoever saves
+   * has gone. Throws `FarmError` `lab.save`.
+   */
+  save(directory: string, gone: Promise<unknown>): Promise<void> {
     this.refuseOthers();
-    this.saving = this.write(directory);
+    const saving = this.write(directory);
+    this.saving = saving;
+    // By then another save may have begun, for which the lab has to stand still.
+    gone.then(() => (this.saving === saving ? this.goOn() : undefined)).catch((error: unknown) => this.log('error', 'lab.failed', { reason: sentence(error) }));
     return this.saving.catch(async (error: unknown) => {
       await this.goOn();
       throw error;

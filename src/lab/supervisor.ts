@@ -60,23 +60,14 @@ function end(why: string): Promise<void> {
   return ending;
 }
 
-/** Lets the lab go on when whoever saved it has gone. */
-function goOn(): void {
-  saving.goOn().catch((error: unknown) => log('error', 'lab.failed', { reason: sentence(error) }));
-}
-
 async function perform(request: Request, connection: Socket): Promise<void> {
   switch (request.do) {
     case 'status':
       return;
     case 'down':
       return end('asked to');
-    case 'save': {
-      const saved = saving.save(request.directory);
-      if (connection.destroyed) goOn();
-      else connection.on('close', goOn);
-      return saved;
-    }
+    case 'save':
+      return saving.save(request.directory, connection.destroyed ? Promise.resolve() : new Promise((resolve) => connection.once('close', resolve)));
     case 'go-on':
       return saving.goOn();
   }
