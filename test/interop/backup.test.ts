@@ -263,8 +263,10 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
     try {
       makeFarm(join(disk, 'lab'));
       mkdirSync(join(home, 'ann'), { recursive: true });
-      const numbers = 'n=0; while :; do n=$((n+1)); printf %09d $n 1<>first; printf %09d $n 1<>second; done';
-      writer = spawn('sh', ['-c', numbers], { cwd: join(home, 'ann'), stdio: 'ignore' });
+      // The writes are synced, as those of a node are that closes its file: btrfs flushes other data file by file, ahead of the snapshot.
+      const numbers = `use Fcntl; my @files = map { sysopen(my $file, $_, O_WRONLY | O_CREAT | O_SYNC) or die $!; $file } "first", "second";
+        for (my $n = 1; ; $n++) { for (@files) { sysseek $_, 0, 0; syswrite $_, sprintf "%09d", $n } }`;
+      writer = spawn('perl', ['-e', numbers], { cwd: join(home, 'ann'), stdio: 'ignore' });
       const place = join(top, `of-${kind}`);
       const said = farm(join(disk, 'lab'), 'backup', '--to', place);
       expect(said.includes('changed while they were read')).toBe(kind === 'ext4');

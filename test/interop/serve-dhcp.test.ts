@@ -260,6 +260,7 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     const status = JSON.parse(farm(directory, 'status', '--json'));
     expect(status.nodes).toMatchObject([{ name: 'n1', mac: macs.a, stage: 'dhcp', detail: 'efi-x64 rom' }, { name: 'n2' }]);
     expect(status.unknown).toMatchObject([{ mac: '52:54:00:33:00:03', detail: 'bios etherboot' }]);
+    await server.heard('image.missing');
     expect(server.lines.filter(({ event }) => event === 'image.missing')).toHaveLength(1);
   });
 
