@@ -38,7 +38,7 @@ export class Saving {
     this.refuseOthers();
     const saving = this.write(directory);
     this.saving = saving;
-    // By then another save may have begun, for which the lab has to stand still.
+    // A connection may close after the next save has begun, for which the lab has to stand still.
     gone.then(() => (this.saving === saving ? this.goOn() : undefined)).catch((error: unknown) => this.log('error', 'lab.failed', { reason: sentence(error) }));
     return this.saving.catch(async (error: unknown) => {
       await this.goOn();

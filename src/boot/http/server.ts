@@ -1,4 +1,4 @@
-// The HTTP/1.1 server of boot files, of the dashboard and of the local control socket: RFC 9110 and 9112.
+// The HTTP/1.1 server of boot files, of the page and of the local control socket: RFC 9110 and 9112.
 import { createServer as createPlain, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createSecure } from 'node:https';
 import type { Socket, Server as StreamServer } from 'node:net';
