@@ -239,10 +239,12 @@ async function servePeer(socket: Socket): Promise<void> {
   rmSync('/run/peer.pid', { force: true });
 }
 
-createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
   socket.on('error', () => {});
   servePeer(socket).catch((error: unknown) => socket.end(`failed ${String(error)}\n`));
-}).listen(peerPort, own);
+});
+// The other node connects as soon as this one has said that it is ready.
+await once(server.listen(peerPort, own), 'listening');
 
 const answer = (value: object): void => void process.stdout.write(`${JSON.stringify(value)}\n`);
 answer({ ready: true });
