@@ -8,6 +8,8 @@ export interface User {
   readonly uid: number;
   readonly gid: number;
   readonly gids: readonly number[];
+  /** The caller counts as every user and every group but root's: see `agentGroup`. */
+  readonly isAnyone?: true;
 }
 
 /** The options of an export, as in exports(5). */
@@ -23,6 +25,13 @@ export interface Access {
 
 /** User and group id of `nobody` on Linux. */
 export const overflowId = 65_534;
+
+/**
+ * The further group by which the agent of a node, and its criu, are told from other programs of root. They open files for the jobs of all users, so an export
+ * that squashes root takes them for the owner of whatever is not root's. That gives nothing away: root of a node can become any user.
+ * templates/root/usr/lib/farm/start has the same number.
+ */
+export const agentGroup = 60_817;
 
 /** Believes all callers, from any port. For trees that are served to the machine's own kernel, or that check permissions themselves. */
 export const openAccess: Access = { readOnly: false, squash: 'none', anonuid: overflowId, anongid: overflowId, privileged: false };
@@ -43,7 +52,7 @@ export function userOf(credential: Credential, { squash, anonuid, anongid }: Acc
   const { uid, gid, gids } = credential;
   if (squash === 'none' || (uid !== 0 && gid !== 0 && !gids.includes(0))) return credential;
   const group = (id: number) => (id === 0 ? anongid : id);
-  return { uid: uid === 0 ? anonuid : uid, gid: group(gid), gids: gids.map(group) };
+  return { uid: uid === 0 ? anonuid : uid, gid: group(gid), gids: gids.map(group), ...(uid === 0 && gids.includes(agentGroup) && { isAnyone: true }) };
 }
 
 /** Returns true if the export accepts calls from this source port. */
@@ -52,12 +61,16 @@ export function hears({ privileged }: Access, port: number): boolean {
 }
 
 function isMember(user: User, gid: number): boolean {
-  return user.gid === gid || user.gids.includes(gid);
+  return user.gid === gid || user.gids.includes(gid) || (user.isAnyone === true && gid !== 0);
+}
+
+function isUser(user: User, uid: number): boolean {
+  return user.uid === uid || (user.isAnyone === true && uid !== 0);
 }
 
 /** Returns true if the object's mode gives the user this right. Root has all rights, except to execute a file that nobody may execute. */
 export function permits(object: Attributes, user: User, right: keyof typeof rights): boolean {
-  if (user.uid === 0) return right !== 'execute' || object.kind === 'directory' || (object.mode & 0o111) !== 0;
+  if (user.uid === 0 || (user.isAnyone && object.uid !== 0)) return right !== 'execute' || object.kind === 'directory' || (object.mode & 0o111) !== 0;
   const shift = user.uid === object.uid ? 6 : isMember(user, object.gid) ? 3 : 0;
   return ((object.mode >> shift) & rights[right]) !== 0;
 }
@@ -83,7 +96,7 @@ export function mayChangeNames(directory: Attributes, user: User): boolean {
 /** Returns true if the user may remove the name of `object` from `directory`. In a sticky directory, only the owner of one of the two may. */
 export function mayRemove(directory: Attributes, object: Attributes, user: User): boolean {
   if (!mayChangeNames(directory, user)) return false;
-  return (directory.mode & sticky) === 0 || user.uid === 0 || user.uid === directory.uid || user.uid === object.uid;
+  return (directory.mode & sticky) === 0 || user.uid === 0 || isUser(user, directory.uid) || isUser(user, object.uid);
 }
 
 /** Returns the granted ones of the `asked` ACCESS bits. A read-only export does not stop writes to devices, FIFOs and sockets: these are on the client. */
@@ -107,14 +120,14 @@ type ChangeRuling = { readonly change: AttributeChange } | { readonly refused: '
 
 export function ruleChange(object: Attributes, user: User, asked: AttributeChange): ChangeRuling {
   const root = user.uid === 0;
-  const owner = root || user.uid === object.uid;
+  const owner = root || isUser(user, object.uid);
   const { uid, gid, size } = asked;
   // A symlink's mode means nothing and cannot be changed on Linux; clients that copy attributes must not fail over it.
   const mode = object.kind === 'symlink' ? undefined : asked.mode;
   const givenTime = (asked.atime !== undefined && asked.atime !== 'now') || (asked.mtime !== undefined && asked.mtime !== 'now');
   const nowTime = asked.atime === 'now' || asked.mtime === 'now';
   if ((mode !== undefined || uid !== undefined || gid !== undefined || givenTime) && !owner) return { refused: 'PERM' };
-  if (!root && uid !== undefined && uid !== object.uid) return { refused: 'PERM' };
+  if (!root && uid !== undefined && uid !== object.uid && !(user.isAnyone && uid !== 0)) return { refused: 'PERM' };
   if (!root && gid !== undefined && gid !== object.gid && !isMember(user, gid)) return { refused: 'PERM' };
   if (nowTime && !owner && !permits(object, user, 'write')) return { refused: 'ACCES' };
   if (size !== undefined && !mayWrite(object, user)) return { refused: 'ACCES' };

@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import {
   accessBits,
+  agentGroup,
   grantedAccess,
   initialAttributes,
   mayChangeNames,
@@ -53,6 +54,25 @@ describe('permission by the mode', () => {
 
   test('a caller without a credential is the user nobody', () => {
     expect(userOf({ flavor: 'none' }, everything)).toEqual({ uid: 65_534, gid: 65_534, gids: [] });
+  });
+});
+
+describe("a node's agent on an export that squashes root", () => {
+  const caller = (uid: number, gids: number[]) => userOf({ flavor: 'unix', machine: 'n1', uid, gid: uid, gids }, { ...everything, squash: 'root' });
+  const agent = caller(0, [agentGroup]);
+  const closed = (uid: number, kind: Attributes['kind'] = 'directory', mode = 0o700) => ({ kind, mode, uid, gid: uid }) as Attributes;
+
+  test('enters a closed home, which root and a user in its group do not', () => {
+    expect([agent, caller(0, []), caller(1001, [agentGroup])].map((user) => permits(closed(1000), user, 'execute'))).toEqual([true, false, false]);
+  });
+
+  test("has no right on what is root's", () => {
+    expect([permits(closed(0, 'file', 0o660), agent, 'read'), ruleChange(closed(0, 'file'), agent, { mode: 0o777 })]).toEqual([false, { refused: 'PERM' }]);
+  });
+
+  test('gives a file to any user and group but root', () => {
+    const changes = [{ uid: 1000, gid: 50 }, { uid: 0 }, { gid: 0 }];
+    expect(changes.map((change) => 'refused' in ruleChange(closed(65_534, 'file'), agent, change))).toEqual([false, true, true]);
   });
 });
 
