@@ -91,9 +91,12 @@ function programsInRecipe(/** @type {string} */ path, /** @type {string} */ reci
 /** @returns {Program[]} */
 function programsInStrings(/** @type {string} */ path, /** @type {string} */ text) {
   const file = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true);
+  // A file whose name ends in -script.ts may have a part that several programs share.
+  const shared = [...text.matchAll(/ from '(\.[^']*-script\.ts)'/g)].map(([, name = '']) => join(top, dirname(path), name));
+  const sources = [...shared.map((name) => ts.createSourceFile(name, readFileSync(name, 'utf8'), ts.ScriptTarget.Latest, true)), file];
   /** @type {Map<string, ts.Expression>} */
   const constants = new Map();
-  for (const statement of file.statements) {
+  for (const statement of sources.flatMap(({ statements }) => [...statements])) {
     if (!ts.isVariableStatement(statement)) continue;
     for (const { name, initializer } of statement.declarationList.declarations) if (initializer !== undefined) constants.set(name.getText(), initializer);
   }
