@@ -23,6 +23,8 @@ export interface MachineOptions {
   readonly memoryMiB?: number;
   /** Number of virtual processors; 1 by default. */
   readonly cpus?: number;
+  /** Model of the processor, as QEMU's -cpu takes it; by default one with all that QEMU emulates quickly. */
+  readonly processor?: string | undefined;
   /**
    * Network card; by default `e1000`, whose driver is in every distribution's kernel, or with UEFI `virtio-net-pci`, for which EDK2 has a driver of its own.
    */
@@ -32,7 +34,7 @@ export interface MachineOptions {
   readonly rom?: Rom;
 }
 
-export type MachinePlan = Required<MachineOptions>;
+export type MachinePlan = Required<Omit<MachineOptions, 'processor'>> & Pick<MachineOptions, 'processor'>;
 
 export interface LabNetwork {
   /** The farm's interface; the lab's bridge takes its name, so that farm.yaml fits unchanged. */
@@ -106,6 +108,7 @@ export const machineSchema: z.ZodType<MachinePlan> = z.object({
   mac: z.custom<Mac>((value) => typeof value === 'string' && parseMac(value) === value),
   memoryMiB: z.number(),
   cpus: z.number(),
+  processor: z.string().optional(),
   card: z.enum(cards),
   firmware: z.enum(firmwares),
   rom: z.custom<Rom>((value) => value === 'card' || value === 'none' || (typeof value === 'string' && value.startsWith('/'))),

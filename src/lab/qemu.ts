@@ -41,7 +41,7 @@ export function qemuArguments(machine: MachinePlan, tap: string, paths: QemuPath
     ...firmware(machine, paths),
     // 256 MiB hold the translated code of a whole boot; by default QEMU would take a gigabyte for each machine.
     ['-accel', `tcg,thread=${machine.cpus === 1 ? 'single' : 'multi'},tb-size=256`], // KVM inside a virtual machine often breaks, and a lab must boot the same everywhere
-    ['-cpu', labProcessor],
+    ['-cpu', machine.processor ?? labProcessor],
     ['-smp', String(machine.cpus)],
     ['-m', String(machine.memoryMiB)],
     ['-nodefaults', '-no-user-config'],
