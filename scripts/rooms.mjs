@@ -23,7 +23,7 @@ const floors = [
   ['agent/streams'],
   ['agent/criu'],
   ['agent/home', 'agent/moves'],
-  ['agent/balancing', 'agent/checkpoints'],
+  ['agent/adoption', 'agent/balancing', 'agent/checkpoints'],
   ['agent', 'farm/config'],
   ['power', 'farm/edit'],
   ['farm/published', 'farm/import'],

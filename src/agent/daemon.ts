@@ -6,6 +6,7 @@ import type { Log } from '../base/log.ts';
 import type { Service } from '../base/service.ts';
 import { expandMap } from '../cluster/map/nodes.ts';
 import type { AgentReport, Stage } from '../cluster/server-messages/report.ts';
+import { giveWay } from './giving-way.ts';
 import { notReady, tellNoJobs } from './home/no-jobs.ts';
 import { startHpc } from './hpc/server.ts';
 import { hpcSource } from './hpc-source.ts';
@@ -60,7 +61,9 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
     fail = resolve;
   });
   const restart = (why: string) => fail(new FarmError('agent.restart', why));
-  const own = ownFacts({ state, sampler, guests: () => peers?.migration?.guests() ?? 0, version: agentVersion, now });
+  const guests = (movable?: 'movable'): number => peers?.migration?.guests(movable) ?? 0;
+  const way = giveWay({ rule: config.peopleFirst, flags: () => state.get().flags, guests, tell: () => membership?.tell(), now, log });
+  const own = ownFacts({ state, flags: way.flags, sampler, guests, version: agentVersion, now });
   const composeReport = reportComposer(now);
 
   let membership: Membership | undefined;
@@ -192,7 +195,7 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
           state,
           sampler,
         },
-        ...{ server: settings.server, homeLost: config.homeLost, mfsCache: config.mfsCache },
+        ...{ server: settings.server, homeLost: config.homeLost, mfsCache: config.mfsCache, adopt: config.adopt, way },
         ...{ measures: own.measures, program: process.argv[1], report: () => reporter?.poke(), refuse: count, log },
       });
       reporter?.poke();
@@ -233,6 +236,7 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
     async stop() {
       if (ending.signal.aborted) return;
       ending.abort();
+      await way.close();
       clearInterval(looks);
       endSpeed();
       map.close();

@@ -13,24 +13,26 @@ import type { ClusterMap } from '../cluster/map/nodes.ts';
 import type { MemberTable } from '../cluster/members.ts';
 import type { JobReported } from '../cluster/server-messages/jobs.ts';
 import { reportedJobsMax } from '../cluster/server-messages/report.ts';
+import { settleAdoptions } from './adoption/adopt.ts';
+import { type Adoptions, startAdoptions } from './adoption/adoptions.ts';
 import { type Moves, startMoves } from './balancing/balancing.ts';
 import { parseCallTimes } from './balancing/nfs-waits.ts';
 import type { MachineNow } from './balancing/own.ts';
-import { placeOf } from './balancing/requests.ts';
 import { startCheckpoints } from './checkpoints/service.ts';
 import { startJobEngine } from './criu/engine.ts';
 import { rootsDirectory } from './criu/root.ts';
+import type { GivingWay } from './giving-way.ts';
 import { jobMounts } from './home/caller.ts';
-import { type Deputies, startDeputies } from './home/deputies.ts';
-import { type FoundJobs, takeAdopted } from './home/found-jobs.ts';
+import { adoptedDirectory, type Deputies, startDeputies } from './home/deputies.ts';
+import { type FoundJobs, takeFound } from './home/found-jobs.ts';
 import { watchLost } from './home/lost.ts';
 import { tellNoJobs } from './home/no-jobs.ts';
-import { idsOfThisBoot } from './home/specification.ts';
-import type { HpcGuest } from './hpc/job-files.ts';
+import { idsOfThisBoot, jobIds } from './home/specification.ts';
 import type { MigrationSource } from './hpc-source.ts';
 import type { JobEngine, RootOf, RunningJob } from './job/types.ts';
 import { ownVersions } from './job/versions.ts';
-import { commandOf, hpcJob, listed, reported } from './job-listing.ts';
+import { hpcJob, listed, reported } from './job-listing.ts';
+import { sourceOf } from './jobs-source.ts';
 import { answer, type Link } from './link/link.ts';
 import type { Sampler } from './machine/sample.ts';
 import type { JobSpec } from './messages/job-spec.ts';
@@ -40,6 +42,7 @@ import { mfsPlace } from './mfs/server.ts';
 import { homeJob, moveJob } from './server-jobs.ts';
 import { answerServer } from './server-questions.ts';
 import type { AgentState } from './settings/kept-state.ts';
+import type { Adopting } from './settings/openmosix-config.ts';
 import { explained } from './tools/why.ts';
 
 /** Time limit for a run of criu, in milliseconds: on a busy old machine, which reads the program over the network. */
@@ -73,6 +76,8 @@ export interface MigrationOptions {
   /** The farm's server, which has the place for checkpoints. */
   readonly server: string;
   readonly homeLost: 'kill' | 'restart';
+  readonly adopt: Adopting;
+  readonly way: Pick<GivingWay, 'flags' | 'isSeated'>;
   /** Tells the cluster that flags or guests have changed. */
   readonly tell: () => void;
   /** Sends the server a report soon. */
@@ -83,7 +88,7 @@ export interface MigrationOptions {
 
 export interface Migration {
   readonly source: MigrationSource;
-  guests(): number;
+  guests: Moves['guests'];
   reportedJobs(): readonly JobReported[];
   /** Returns the homes of the jobs that run here. */
   homes(): ReadonlySet<number>;
@@ -107,7 +112,9 @@ async function start(options: MigrationOptions): Promise<Migration> {
   const versions = await ownVersions(options.agentVersion, await criuVersion(), image);
   const isOwn = (spec: JobSpec, mount: string): boolean => mount === mfsPlace || (mount === programs && image !== '' && spec.image === image);
   const engine = await startJobEngine({ log, rootOf: options.rootOf, isOwn });
-  const found = await engine.adopt();
+  const adopting = { engine, deputies: adoptedDirectory(), log };
+  await settleAdoptions(adopting);
+  const found = await engine.takeOver();
   let moves: Moves | undefined;
   let deputies: Deputies | undefined;
   let before: FoundJobs | undefined;
@@ -120,15 +127,31 @@ async function start(options: MigrationOptions): Promise<Migration> {
   const machine = (): MachineNow => {
     const measures = options.measures();
     const memory = measures?.memory ?? { total: totalmem(), free: freemem() };
-    const { flags, speed } = state.get();
-    return { flags, cpus: sampler.cpus(), speed: speed?.value ?? 1, ...sampler.work(), memory, memoryPressure: measures?.pressure.memory ?? 0 };
+    const { speed } = state.get();
+    return {
+      flags: options.way.flags(),
+      cpus: sampler.cpus(),
+      speed: speed?.value ?? 1,
+      ...sampler.work(),
+      memory,
+      memoryPressure: measures?.pressure.memory ?? 0,
+    };
   };
   /** Ends the expelling of guests when the last one has gone. */
   function endExpelling(): void {
     const { flags } = state.get();
     if (flags.expel && moves?.guests() === 0) state.set({ flags: { ...flags, expel: false } });
   }
-  const started = startMoves({
+  const adoptions: Adoptions | undefined =
+    options.adopt === 'off'
+      ? undefined
+      : startAdoptions({
+          ...{ ...adopting, self: self.id, which: options.adopt, home: current, idOf: await jobIds(self.id), now },
+          take: (job, attached, luggage) => started.takeBack(job, attached, luggage),
+          free: () => machine().memory.free,
+        });
+  const started: Moves = startMoves({
+    ...{ plain: adoptions, isSeated: options.way.isSeated },
     ...{ self: self.id, incarnation: options.incarnation, link, engine, versions, machine, now, log },
     callTimes: () => parseCallTimes(readFileSync('/proc/self/mountstats', 'latin1'), rootsDirectory),
     attach: (job, from) => current().attach(job, from),
@@ -164,8 +187,8 @@ async function start(options: MigrationOptions): Promise<Migration> {
     if (luggage === undefined) started.take(job, attached, wishes);
     else started.takeBack(job, attached, { ...luggage, wishes });
   };
-  const adopted = await takeAdopted(found, { self: self.id, link, runs: goOn, after: (ms, act) => void setTimeout(act, ms).unref(), log });
-  before = adopted;
+  const kept = await takeFound(found, { self: self.id, link, runs: goOn, after: (ms, act) => void setTimeout(act, ms).unref(), log });
+  before = kept;
   const checkpoints = startCheckpoints({
     ...{ self: self.id, server: options.server, homeLost: options.homeLost, link, engine, versions, now, log, jobs: started.jobs, deputies: current },
     admit: (spec) => started.admit(spec),
@@ -187,7 +210,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
       nodes,
       place: (spec, wishes) => Promise.resolve(started.place(spec, wishes)),
       started: (job, attached, wishes) => started.take(job, attached, wishes),
-      adopt: (id) => (['given', 'stands'].includes(adopted.holds(id)) ? 'undecided' : adopted.take(id)),
+      takeFound: (id) => (['given', 'stands'].includes(kept.holds(id)) ? 'undecided' : kept.take(id)),
       restore: checkpoints.restore,
       lost: checkpoints.lost,
       ended: checkpoints.ended,
@@ -196,9 +219,9 @@ async function start(options: MigrationOptions): Promise<Migration> {
     const { positions } = deputies;
     answer(link, positionsCall, (_from, { job }) => positions(job));
     for (const job of early) goOn(job);
-    for (const { spec } of [...adopted.running.values()]) {
+    for (const { spec } of [...kept.running.values()]) {
       if (spec.home === self.id && deputies.jobs.has(spec.id)) continue; // the job's deputy takes it, when it is back
-      const job = adopted.take(spec.id);
+      const job = kept.take(spec.id);
       if (job !== undefined) goOn(job);
     }
     endExpelling(); // the last guests may have gone while the node was off
@@ -221,12 +244,13 @@ async function start(options: MigrationOptions): Promise<Migration> {
   log('info', 'migration.started', { criu: versions.criu, kernel: versions.kernel });
   void checkCriu(log);
   return {
-    source: sourceOf(self.id, started, deputies),
-    guests: () => started.guests(),
+    source: sourceOf(self.id, started, deputies, adoptions),
+    guests: started.guests,
     reportedJobs: () => started.homeJobs().slice(0, reportedJobsMax).map(reported),
     homes,
     async close() {
       stopWatching();
+      await Promise.race([adoptions?.close(), delay(movesPatience, undefined, { ref: false })]); // the next agent settles a slower one
       const moved = Promise.race([started.close(), delay(movesPatience, undefined, { ref: false })]); // a move that takes longer is settled by the next agent
       await Promise.all([moved, checkpoints.close()]);
       await deputies?.close();
@@ -260,31 +284,4 @@ async function checkCriu(log: Log): Promise<void> {
   } catch (error) {
     log('warn', 'migration.check', { reason: sentence(error) });
   }
-}
-
-function sourceOf(self: number, moves: Moves, deputies: Deputies): MigrationSource {
-  const idOf = (pid: number): string => {
-    const found = [...deputies.jobs.values()].find(({ spec }) => spec.deputy === pid);
-    if (found === undefined) throw new FarmError('job.unknown', `job ${pid} has ended`);
-    return found.spec.id;
-  };
-  return {
-    bring: () => moves.bring(),
-    abroad: () => moves.abroad(),
-    jobs: () => moves.homeJobs().map((job) => hpcJob(job, self)),
-    guests: () =>
-      [...moves.jobs.values()]
-        .filter(({ job }) => job.spec.home !== self)
-        .map(({ job, memory, usedBefore, usedHere, moves: moved }): HpcGuest => {
-          const { home, deputy, uid, gid, args } = job.spec;
-          return { pid: job.pid, home, deputy, uid, gid, command: commandOf(args), memory, used: usedBefore + usedHere, moves: moved };
-        }),
-    send: (pid, place) => moves.request(idOf(pid), placeOf(place, self)),
-    lock: (pid, locked) => moves.lock(idOf(pid), locked),
-    sendGuest(pid, place) {
-      const guest = [...moves.jobs.values()].find(({ job }) => job.pid === pid);
-      if (guest === undefined) throw new FarmError('job.unknown', `guest ${pid} has gone`);
-      moves.send(guest.job.spec.id, placeOf(place, guest.job.spec.home));
-    },
-  };
 }

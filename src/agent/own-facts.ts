@@ -1,10 +1,12 @@
 // Keeps the facts that this node tells the others about itself: its load, speed, flags and number of guests.
-import type { Facts, Measures } from '../cluster/entry.ts';
+import type { AdminFlags, Facts, Measures } from '../cluster/entry.ts';
 import type { Sampler } from './machine/sample.ts';
 import type { AgentState } from './settings/kept-state.ts';
 
 export interface OwnFactsOptions {
   readonly state: Pick<AgentState, 'get'>;
+  /** Returns the flags that hold now. */
+  readonly flags: () => AdminFlags;
   readonly sampler: Sampler;
   /** Returns the number of jobs of other homes that run here. */
   readonly guests: () => number;
@@ -21,20 +23,19 @@ export interface OwnFacts {
   measures(): Measures | undefined;
 }
 
-export function ownFacts({ state, sampler, guests, version, now }: OwnFactsOptions): OwnFacts {
+export function ownFacts({ state, flags, sampler, guests, version, now }: OwnFactsOptions): OwnFacts {
   let measures: Measures | undefined;
 
   function facts(): Facts {
-    const { flags, speed } = state.get();
-    return { flags, guests: guests(), version, speed: speed?.value ?? 1, cpus: sampler.cpus(), measures };
+    const { speed } = state.get();
+    return { flags: flags(), guests: guests(), version, speed: speed?.value ?? 1, cpus: sampler.cpus(), measures };
   }
 
   return {
     facts,
     measures: () => measures,
     measure() {
-      const { flags, speed } = state.get();
-      measures = flags.quiet ? undefined : sampler.sample(now(), speed?.value ?? 1);
+      measures = flags().quiet ? undefined : sampler.sample(now(), state.get().speed?.value ?? 1);
       return facts();
     },
   };

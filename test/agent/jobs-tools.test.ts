@@ -255,3 +255,21 @@ describe('mosctl bring', () => {
     expect(left).toBe(0);
   });
 });
+
+describe('a plain process on a node that adopts', () => {
+  const plain = hpcJob(70, { isPlain: true, thinks: '' });
+
+  test('why says what holds it', async () => {
+    const world = toolWorld();
+    world.cluster.plainList = [{ ...plain, obstacles: [socket] }];
+    const out = `process 70 (awk) runs here; it is adopted when it is to move\nit cannot move: ${socket.message}\n  ${socket.remedy}\n`;
+    expect(await world.run(why, '70')).toMatchObject({ status: 1, out });
+  });
+
+  test('migrate asks for its move, but not for one to where it is', async () => {
+    const world = toolWorld();
+    world.cluster.plainList = [{ ...plain, asked: 'done' }];
+    expect([(await world.run(migrate, '70', 'home')).status, (await world.run(migrate, '70', '2')).status]).toEqual([0, 0]);
+    expect(world.cluster.asked).toEqual(['send 70 2']);
+  });
+});

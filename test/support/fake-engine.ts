@@ -130,6 +130,8 @@ export class FakeEngine implements JobEngine {
         return Promise.resolve();
       },
       resize: () => Promise.resolve(),
+      giveWay() {},
+      hasNewCode: () => false,
       usage: () => Promise.resolve({ cpuTime: ((world.counts.get(spec.id) ?? 0) - beganAt) * 1000, waited: 0, memory: world.memory, processes: 1 }),
       obstacles: () => Promise.resolve(world.obstacles),
       copy: async (pages) => ({ sent: await this.say(pages, world.memory), written: 0 }),

@@ -88,6 +88,8 @@ export class HpcCluster implements HpcSource {
   jobList: HpcJob[] = [];
   guestList: HpcGuest[] = [];
   readonly jobs = () => this.jobList;
+  plainList: HpcJob[] = [];
+  readonly plain = (pid: number) => this.plainList.find((each) => each.pid === pid);
   readonly guests = () => this.guestList;
   /** The requests that were written, in words. */
   readonly asked: string[] = [];

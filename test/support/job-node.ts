@@ -24,7 +24,7 @@ if (command === 'serve') {
   job.input.write('one\n');
   process.kill(process.pid, 'SIGKILL');
 } else if (command === 'find') {
-  const found = await (await engineAt('source')).adopt();
+  const found = await (await engineAt('source')).takeOver();
   for (const each of found) {
     if (each.kind !== 'running') continue;
     let text = '';

@@ -49,6 +49,8 @@ function plainJob(spec: JobSpec, child: ChildProcess): RunningJob {
         }
       }
     },
+    giveWay() {},
+    hasNewCode: () => true,
     async resize({ rows, columns }: Window) {
       const all = await tree(pid);
       const path = `/proc/${all.at(-1)}/fd/0`;

@@ -21,6 +21,7 @@ import { type HomeSide, type HomeSideOptions, homeSide } from './home-side.ts';
 import { callMeter } from './nfs-waits.ts';
 import { contention, type MachineNow, ownersPart, ownOf } from './own.ts';
 import { type Placer, placer } from './place.ts';
+import { type PlainProcesses, plainMoves } from './plain-moves.ts';
 import { takeRequests } from './requested-moves.ts';
 import { homesToTell } from './telling.ts';
 
@@ -45,6 +46,10 @@ export interface MovesOptions extends HomeSideOptions {
   readonly member: (node: number) => Known | undefined;
   /** Returns what this node has of a job that the moves do not know, or not yet: one from before this agent. Throws while that is not known. */
   readonly before?: (job: JobId) => Holds;
+  /** The plain processes that may be adopted; absent if none may. */
+  readonly plain?: PlainProcesses | undefined;
+  /** Returns true while somebody sits at this node. Default: never. */
+  readonly isSeated?: () => boolean;
   /** Called when guests have come or gone. */
   readonly onGuests: () => void;
   /** Fate of a job whose only copy is here, frozen: it runs on, or is killed. Default `run`. */
@@ -65,8 +70,10 @@ export interface Moves extends HomeSide, Placer {
   /** Tells the job's home anew how the job is. */
   tellAgain(id: JobId): void;
   readonly jobs: HostedJobs;
-  /** Counts the jobs here that have another home. */
-  guests(): number;
+  /** Counts the jobs here that have another home; `movable`: only those that nothing holds here. */
+  guests(movable?: 'movable'): number;
+  /** Returns the last decision of the balancer, in words. */
+  thinks(): string;
   /** Moves a guest, as root of this node has asked. */
   send(id: JobId, to: number | 'balance'): void;
   /** Does one round; the timer calls it each second. */
@@ -84,6 +91,7 @@ export function startMoves(options: MovesOptions): Moves {
   const callsSince = callMeter(options.callTimes ?? (() => new Map()));
   let ended = false;
   let guestsBefore = 0;
+  let wasSeated = false;
 
   const driver = openDriver({
     ...{ self, incarnation: options.incarnation, link, engine, attach: options.attach, jobs, versions: options.versions, now, log },
@@ -118,8 +126,16 @@ export function startMoves(options: MovesOptions): Moves {
     return [...jobs.values()].map((hosted) => ruleJob(hosted, now()));
   }
 
-  function guests(): number {
-    return [...jobs.values()].filter(({ job }) => job.spec.home !== self).length;
+  function guests(movable?: 'movable'): number {
+    return [...jobs.values()].filter(({ job, obstacles }) => job.spec.home !== self && (movable === undefined || obstacles.length === 0)).length;
+  }
+
+  /** Lets the person at this node go before the guests that have not left yet, or cannot. A guest that leaves keeps its speed, or its move would crawl. */
+  function giveWay(): void {
+    const isSeated = options.isSeated?.() ?? false;
+    const staying = [...jobs.values()].filter(({ job, goingTo, checkpoint }) => job.spec.home !== self && goingTo === undefined && !checkpoint.isBusy);
+    if (isSeated || wasSeated) for (const { job } of staying) job.giveWay(isSeated);
+    wasSeated = isSeated;
   }
 
   async function round(): Promise<void> {
@@ -130,6 +146,7 @@ export function startMoves(options: MovesOptions): Moves {
     await openMoves.round();
     await requested.obey();
     await balance();
+    giveWay();
     await told.tell(thinks);
     home.recall();
   }
@@ -152,7 +169,7 @@ export function startMoves(options: MovesOptions): Moves {
         }
       }),
     );
-    const { leaving, arriving } = driver.underWay();
+    const { leaving, arriving } = (plain ?? driver).underWay();
     if (leaving.length + arriving.length > 0) background.quietUntil = now() + settling;
     if (elapsed > 0 && now() >= background.quietUntil) background.value = ownersPart(background.value, machine, had);
     const stale = [...jobs.values()].filter(({ obstaclesAt, goingTo }) => goingTo === undefined && now() - obstaclesAt >= obstaclesAge);
@@ -169,9 +186,13 @@ export function startMoves(options: MovesOptions): Moves {
 
   async function balance(): Promise<void> {
     const free = ruleJobs().map((job) => (requested.has(job.id) ? { ...job, cantMove: ['somebody has said where it is to go'] } : job));
-    const decision = decide(own(), free, options.views(), driver.underWay(), now());
+    const decision = decide(own(), free, options.views(), (plain ?? driver).underWay(), now());
     thinks = decisionText(decision);
-    if (decision.kind !== 'move') return;
+    if (decision.kind !== 'move') {
+      // Jobs go first: they need no adoption.
+      thinks = (ended ? undefined : plain?.round()) ?? thinks;
+      return;
+    }
     const hosted = jobs.get(decision.job);
     if (hosted === undefined || hosted.goingTo !== undefined || ended) return;
     const obstacles = await lookAtObstacles(hosted, now());
@@ -179,7 +200,14 @@ export function startMoves(options: MovesOptions): Moves {
   }
 
   function offer(hosted: Hosted, to: number, reason: MoveReason): boolean {
+    hosted.job.giveWay(false);
     return driver.offer(to, offeredOf(ruleJob(hosted, now()), reason));
+  }
+
+  function adopted(id: JobId, to: number, cpu: number): void {
+    background.value = Math.max(0, background.value - cpu);
+    const hosted = jobs.get(id);
+    if (hosted !== undefined && !ended && !requested.has(id)) offer(hosted, to, 'cost');
   }
 
   function offeredOf({ id, home, cpu, memory, traffic }: Job, reason: MoveReason): Offered {
@@ -187,6 +215,7 @@ export function startMoves(options: MovesOptions): Moves {
     return { job: { id, home, cpu, memory, traffic }, source, reason, nodes: options.views().length + 1 };
   }
 
+  const plain = options.plain && plainMoves({ ...options, plain: options.plain, own, ruleJobs, underWay: driver.underWay, adopted });
   const home = homeSide({ ...options });
   const start = placer({ ...options, own, ruleJobs });
   const requested = takeRequests({ ...options, jobs, own, ruleJobs, offer, underWay: driver.underWay, changed: (id) => told.forget(id) });
@@ -210,6 +239,7 @@ export function startMoves(options: MovesOptions): Moves {
   }
 
   return {
+    thinks: () => thinks,
     ...{ jobs, guests, round, ...home, ...start },
     takeBack: (job, attached, luggage) => driver.take(job, attached, luggage),
     tellAgain: (id) => told.forget(id),

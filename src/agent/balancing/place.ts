@@ -73,7 +73,7 @@ export function placer({ self, views, own, ruleJobs, now, timers }: PlacerOption
     admit({ home }) {
       const { flags } = own();
       if (home === self || !(flags.block || flags.expel)) return;
-      throw new FarmError('job.refused', `node ${self} takes no jobs of other nodes`, 'mosctl noblock there allows them');
+      throw new FarmError('job.refused', `node ${self} takes no jobs of other nodes`, 'somebody sits there, or mosctl noblock there allows them');
     },
   };
 }

@@ -2,6 +2,7 @@
 // The news goes over the link as `job.news`.
 import { sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import { residencyOf } from '../../cluster/balancing/job.ts';
 import type { JobId } from '../../cluster/job-id.ts';
 import { type Hosted, type HostedJobs, ruleJob } from '../job/hosted.ts';
 import { ask, type Link } from '../link/link.ts';
@@ -94,10 +95,20 @@ function newsOf(hosted: Hosted, thinks: string, now: number): JobNews {
     obstacles: obstacles
       .slice(0, obstaclesMax)
       .map(({ code, message, remedy }) => ({ code: code.slice(0, 64), message: message.slice(0, sentenceMax), remedy: remedy.slice(0, sentenceMax) })),
-    holds: ruleJob(hosted, now)
-      .cantMove.filter((reason) => !messages.has(reason))
+    holds: [...ruleJob(hosted, now).cantMove, ...waitsOf(hosted, now)]
+      .filter((reason) => !messages.has(reason))
       .slice(0, obstaclesMax)
       .map((hold) => hold.slice(0, sentenceMax)),
     thinks: thinks.slice(0, sentenceMax),
   };
+}
+
+/** Returns the reasons for which the balancer waits with a job that could move. The times are rough, so that the home is not told each second. */
+function waitsOf({ failure, restUntil, since, moves, goingTo }: Hosted, now: number): readonly string[] {
+  if (goingTo !== undefined) return [];
+  const stays = since + residencyOf(moves) - now;
+  return [
+    ...(moves > 0 && stays > 0 ? [`it has come only lately; the balancer looks at it again within ${Math.ceil(stays / newsAge) * (newsAge / 1000)} s`] : []),
+    ...(failure !== undefined && now >= restUntil ? [`its last move came to nothing: ${failure}`] : []),
+  ];
 }

@@ -55,7 +55,7 @@ export function keyOf({ id, origin }: Pick<JobSpec, 'id' | 'origin'>): string {
  * these are of another image, its programs are not those that it has in memory.
  */
 export function cannotRestore(here: Versions, { spec, versions }: Pick<Checkpoint, 'spec' | 'versions'>, home: number): string | undefined {
-  const other = mismatch(here, versions);
+  const other = mismatch(here, spec.portable ? { ...versions, features: [] } : versions);
   if (other !== undefined || home === spec.home || here.image === spec.image) return other;
   return `its home had booted ${spec.image === '' ? 'no image of the farm' : spec.image}, this node ${here.image === '' ? 'none' : here.image}`;
 }

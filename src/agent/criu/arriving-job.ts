@@ -17,6 +17,7 @@ import {
   makeEnds,
   makePlace,
   namesOf,
+  type Place,
   type Places,
   removePlace,
   type Sides,
@@ -28,19 +29,20 @@ import { type PageServer, type Restorer, startPageServer, startRestorer } from '
 import { unpackImages } from './images.ts';
 import { readPassport, writeRecord } from './job-record.ts';
 import { type Job, passportName, unreadName } from './running.ts';
+import { checkSameFiles } from './same-files.ts';
 
 /** Pause between two looks for sessions that criu has made, in milliseconds. Each new session begins without precedence. */
 const lookEvery = 50;
 
 /** Builds a running job from its parts on this node. */
-export type Adopt = (body: Body, sides: Sides) => Job;
+export type Build = (body: Body, sides: Sides) => Job;
 
 export class Arrival implements ArrivingJob {
   private readonly places: Places;
   private readonly spec: JobSpec;
   private readonly directory: string;
   private readonly cgroup: Cgroup;
-  private readonly adopt: Adopt;
+  private readonly build: Build;
   private readonly rounds: PageServer[] = [];
   /** Both ends of the job's pipes, open in the agent until the job is restored. */
   private ends: Promise<Ends> | undefined;
@@ -50,16 +52,16 @@ export class Arrival implements ArrivingJob {
   private sides: Sides | undefined;
   private unread: Buffer = Buffer.alloc(0);
 
-  private constructor(places: Places, spec: JobSpec, adopt: Adopt, place: { readonly directory: string; readonly cgroup: Cgroup }) {
+  private constructor(places: Places, spec: JobSpec, build: Build, place: Place) {
     this.places = places;
     this.spec = spec;
-    this.adopt = adopt;
+    this.build = build;
     this.directory = place.directory;
     this.cgroup = place.cgroup;
   }
 
-  static async begin(places: Places, spec: JobSpec, adopt: Adopt): Promise<Arrival> {
-    const arrival = new Arrival(places, spec, adopt, await makePlace(places, spec.id));
+  static async begin(places: Places, spec: JobSpec, build: Build): Promise<Arrival> {
+    const arrival = new Arrival(places, spec, build, await makePlace(places, spec.id));
     arrival.ends = arrival.prepare();
     arrival.ends.catch(() => {}); // `stand` waits for the same promise and throws the error
     return arrival;
@@ -82,8 +84,8 @@ export class Arrival implements ArrivingJob {
   }
 
   /** Takes over a job that stood here when the previous agent ended. */
-  static async found(places: Places, body: Body, sides: Sides, adopt: Adopt): Promise<Arrival> {
-    const arrival = new Arrival(places, body.spec, adopt, body);
+  static async found(places: Places, body: Body, sides: Sides, build: Build): Promise<Arrival> {
+    const arrival = new Arrival(places, body.spec, build, body);
     arrival.holder = body.holder;
     arrival.body = body;
     arrival.sides = sides;
@@ -136,6 +138,7 @@ export class Arrival implements ArrivingJob {
     try {
       const pid = await hurriedWhile(cgroup, restorer.restore(images, pipes, consume));
       if (!cgroup.events().frozen) await cgroup.freeze();
+      await checkSameFiles(images, cgroup.pids());
       this.body = { spec, directory, cgroup, pid, holder, pipes: namesOf(ends), cpuTime };
       this.unread = unread;
       await writeFile(join(directory, unreadName), unread);
@@ -150,7 +153,8 @@ export class Arrival implements ArrivingJob {
     if (body === undefined || sides === undefined) throw new FarmError('job.unrestorable', `job ${this.spec.id} is not here`, 'restore it first');
     await writeRecord(body, 'running');
     this.sides = undefined;
-    const job = this.adopt(body, sides);
+    const job = this.build(body, sides);
+    job.noteCode();
     job.input.release(this.unread);
     await body.cgroup.thaw();
     return job;

@@ -59,8 +59,11 @@ export interface Ends {
   readonly status: Pipe;
 }
 
+/** The directory and the cgroup of one job. */
+export type Place = Pick<Body, 'directory' | 'cgroup'>;
+
 /** Makes the directory and the cgroup for a job that is not here yet. Throws FarmError `job.id`, `job.exists`. */
-export async function makePlace(places: Places, id: JobId): Promise<{ readonly directory: string; readonly cgroup: Cgroup }> {
+export async function makePlace(places: Places, id: JobId): Promise<Place> {
   if (!isJobId(id)) throw new FarmError('job.id', `"${id.slice(0, 80)}" is no job's id`);
   const directory = join(places.jobs, id);
   const cgroup = cgroupOf(places, id);
@@ -186,7 +189,7 @@ const dumpers = 'criu';
  * Returns the cgroup for a criu that holds the processes of a job. It is not the agent's, so that criu outlives the agent: a criu that is killed at that moment
  * leaves its own code in the processes.
  */
-export function dumperOf({ cgroup, spec }: Pick<Body, 'cgroup' | 'spec'>): Cgroup {
+export function dumperOf({ cgroup, spec }: { readonly cgroup: Cgroup; readonly spec: Pick<JobSpec, 'id'> }): Cgroup {
   return new Cgroup(join(dirname(cgroup.path), dumpers, spec.id));
 }
 

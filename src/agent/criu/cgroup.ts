@@ -57,6 +57,22 @@ export class Cgroup {
     return parsePids(this.read('cgroup.procs'));
   }
 
+  /** The same; none if the cgroup is gone. */
+  pidsIfThere(): readonly number[] {
+    return parsePids(this.existing('cgroup.procs'));
+  }
+
+  threads(): readonly number[] {
+    return parsePids(this.existing('cgroup.threads'));
+  }
+
+  /** Moves a process into this cgroup, unless it has ended. */
+  async take(pid: number): Promise<void> {
+    await this.write('cgroup.procs', String(pid)).catch((error: unknown) => {
+      if (systemCode(error) !== 'ESRCH') throw error;
+    });
+  }
+
   /** Processor time that the cgroup has used, in milliseconds. */
   cpuTime(): number {
     return parseCpuTime(this.read('cpu.stat'));
@@ -96,8 +112,7 @@ export class Cgroup {
    * wait_for_vfork_done).
    */
   private hasVforked(): boolean {
-    const threads = parsePids(this.existing('cgroup.threads'));
-    return threads.some((thread) => parseProcessStat(textNow(`/proc/${thread}/stat`)).state === 'D');
+    return this.threads().some((thread) => parseProcessStat(textNow(`/proc/${thread}/stat`)).state === 'D');
   }
 
   /** Lets the processes run on, without precedence: an agent that gave them precedence may have been killed since. */
@@ -112,7 +127,7 @@ export class Cgroup {
 
   /** Sets the nice value of the sessions that the processes are in, -20 to 19 (machine/precedence.ts). */
   precede(nice: number): void {
-    setPrecedence(parsePids(this.existing('cgroup.procs')), nice);
+    setPrecedence(this.pidsIfThere(), nice);
   }
 
   /** Sends SIGKILL to all processes, frozen or not; settles when they are gone. */

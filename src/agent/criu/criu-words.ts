@@ -1,5 +1,6 @@
 // Explains the log of criu(8) in a user's words, and reads its statistics. Pure.
 import { FarmError } from '../../base/errors.ts';
+import { entriesOf, messageAt, numberAt } from './protobuf.ts';
 
 /** Errors that criu logs and that do not stop it. */
 const harmless = [/^rlimit: Can't setup RLIMIT_NOFILE/];
@@ -51,7 +52,7 @@ export function criuError(code: 'job.immovable' | 'job.unrestorable', action: st
   );
 }
 
-/** Two fields of criu's statistics (images/stats.proto). The file has two magic numbers and a length, then protobuf. */
+/** Two fields of criu's statistics (images/stats.proto). */
 export interface DumpStatistics {
   /** Time for which the job was frozen, in microseconds. */
   readonly frozenTime: number;
@@ -64,36 +65,6 @@ const frozenTimeField = 2;
 const dumpField = 1;
 
 export function parseDumpStatistics(image: Buffer): DumpStatistics {
-  const entry = fieldsOf(image.subarray(12)).get(dumpField);
-  const fields = entry instanceof Buffer ? fieldsOf(entry) : new Map<number, number | Buffer>();
-  const number = (field: number): number => {
-    const value = fields.get(field);
-    return typeof value === 'number' ? value : 0;
-  };
-  return { frozenTime: number(frozenTimeField), pagesWritten: number(pagesWrittenField) };
-}
-
-/** Reads the numbers (varints) and the fields with a length in a protobuf message, and stops at any other type: protobuf.dev/programming-guides/encoding. */
-function fieldsOf(bytes: Buffer): ReadonlyMap<number, number | Buffer> {
-  const fields = new Map<number, number | Buffer>();
-  let at = 0;
-  const varint = (): number => {
-    let value = 0;
-    for (let factor = 1; at < bytes.length; factor *= 128) {
-      const byte = bytes[at++] ?? 0;
-      value += (byte & 127) * factor;
-      if (byte < 128) break;
-    }
-    return value;
-  };
-  while (at < bytes.length) {
-    const key = varint();
-    if ((key & 7) === 0) fields.set(key >> 3, varint());
-    else if ((key & 7) === 2) {
-      const length = varint();
-      fields.set(key >> 3, bytes.subarray(at, at + length));
-      at += length;
-    } else break;
-  }
-  return fields;
+  const dump = messageAt(entriesOf(image)[0] ?? [], dumpField);
+  return { frozenTime: Number(numberAt(dump, frozenTimeField)), pagesWritten: Number(numberAt(dump, pagesWrittenField)) };
 }

@@ -15,7 +15,16 @@ import { criuError } from './criu-words.ts';
 const ghostLimit = '64M';
 
 /** Options of every dump and restore. The agent freezes the cgroup itself. No job has a TCP connection when it moves, so no firewall is needed. */
-const common: readonly string[] = ['-v1', '--manage-cgroups=ignore', '--file-locks', '--link-remap', '--ghost-limit', ghostLimit, '--network-lock', 'skip'];
+export const commonOptions: readonly string[] = [
+  '-v1',
+  '--manage-cgroups=ignore',
+  '--file-locks',
+  '--link-remap',
+  '--ghost-limit',
+  ghostLimit,
+  '--network-lock',
+  'skip',
+];
 
 /** Options that name the mounts that come from outside of the job: another node has to bind its own in their place. */
 function externalMounts(spec: JobSpec): readonly string[] {
@@ -53,7 +62,7 @@ export interface Dumper {
 export async function startDumper(kind: 'pre-dump' | 'dump', body: Body, { directory, previous, pages }: DumpOptions): Promise<Dumper> {
   const args = [
     kind,
-    ...common,
+    ...commonOptions,
     '-t',
     String(body.pid),
     '-D',
@@ -175,7 +184,7 @@ export async function startRestorer({ places, spec, directory, cgroup, ends }: R
   const at = join(directory, 'root');
   const action = join(directory, 'standing');
   await writeFile(action, standing(cgroup, join(places.cgroups, holders)), { mode: 0o700 });
-  const args = [...common, '-d', '--pidfile', join(directory, 'pid'), '--root', at, ...boundMounts(places, spec, root), '--action-script', action];
+  const args = [...commonOptions, '-d', '--pidfile', join(directory, 'pid'), '--root', at, ...boundMounts(places, spec, root), '--action-script', action];
   const fds = [ends.input, ends.output, ends.status, ends.errors].filter((fd) => fd !== undefined);
   const words = ['--mount', '--propagation', 'private', 'sh', '-c', restoreScript, 'farm-restore', cgroup, root, at, ...args];
   const { child, ended } = startCriu('unshare', words, ['pipe', 'pipe', 'pipe', ...fds]);

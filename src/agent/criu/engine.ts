@@ -7,13 +7,28 @@ import { run } from '../../base/processes.ts';
 import type { JobEngine, RootOf, RunningJob } from '../job/types.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import type { Obstacle } from '../messages/jobs.ts';
-import { type Adopted, adoptJobs } from './adoption.ts';
 import { Arrival } from './arriving-job.ts';
-import { type Body, closeEnds, closeSides, holders, makeEnds, makePlace, namesOf, type Places, removePlace, type Sides, sidesOf, startHolder } from './body.ts';
+import {
+  type Body,
+  closeEnds,
+  closeSides,
+  type Ends,
+  holders,
+  makeEnds,
+  makePlace,
+  namesOf,
+  type Place,
+  type Places,
+  removePlace,
+  type Sides,
+  sidesOf,
+  startHolder,
+} from './body.ts';
 import { writeRecord } from './job-record.ts';
-import { launch } from './launch.ts';
+import { freshBeginning, launch } from './launch.ts';
 import { lookAt } from './look.ts';
 import { Job } from './running.ts';
+import { type Found, takeOverJobs } from './taking-over.ts';
 
 export interface JobEngineOptions {
   readonly log: Log;
@@ -42,8 +57,14 @@ const devices: readonly (readonly [string, number, number])[] = [
 ];
 
 export interface JobEngineService extends JobEngine {
+  readonly places: Places;
+  /**
+   * Makes a job whose first process `begin` starts and returns. `recorded` is called when the next agent would find the job. If either throws, nothing is left
+   * of the job.
+   */
+  make(spec: JobSpec, begin: (place: Place, ends: Ends) => Promise<number>, recorded?: (place: Place) => Promise<void>): Promise<RunningJob>;
   /** Takes over the jobs of the previous agent; called once, before any other function. */
-  adopt(): Promise<readonly Adopted[]>;
+  takeOver(): Promise<readonly Found[]>;
 }
 
 /** Mounts a tmpfs for the images and the /dev of jobs, and makes the cgroup. Throws FarmError `job.cgroup`, `program.failed`. */
@@ -58,21 +79,22 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
   };
   await prepare(places);
   const look = (body: Body): Promise<readonly Obstacle[]> => lookAt(body, options.everywhere ?? (() => true));
-  const adopt = (body: Body, sides: Sides): Job => new Job(places, body, sides, look);
+  const build = (body: Body, sides: Sides): Job => new Job(places, body, sides, look);
 
-  const start = async (spec: JobSpec): Promise<RunningJob> => {
-    const { directory, cgroup } = await makePlace(places, spec.id);
+  const make: JobEngineService['make'] = async (spec, begin, recorded) => {
+    const place = await makePlace(places, spec.id);
     let holder: number | undefined;
     let sides: Sides | undefined;
     try {
       const ends = await makeEnds(spec);
       try {
-        holder = await startHolder(places, directory, ends);
+        holder = await startHolder(places, place.directory, ends);
         sides = sidesOf(ends);
-        const pid = await launch(places, spec, directory, cgroup.path, ends);
-        const body: Body = { spec, directory, cgroup, pid, holder, pipes: namesOf(ends), cpuTime: 0 };
+        const pid = await begin(place, ends);
+        const body: Body = { spec, ...place, pid, holder, pipes: namesOf(ends), cpuTime: 0 };
         await writeRecord(body, 'running');
-        return adopt(body, sides);
+        await recorded?.(place);
+        return build(body, sides);
       } finally {
         closeEnds(ends);
       }
@@ -84,14 +106,16 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
   };
 
   return {
-    start,
-    receive: (spec) => Arrival.begin(places, spec, adopt),
+    places,
+    make,
+    start: (spec) => make(spec, (place, ends) => launch(places, spec, place, ends, freshBeginning(spec))),
+    receive: (spec) => Arrival.begin(places, spec, build),
     async restart(spec, directory) {
-      const arrival = await Arrival.begin(places, spec, adopt);
+      const arrival = await Arrival.begin(places, spec, build);
       await arrival.restoreFrom(directory);
       return arrival.run();
     },
-    adopt: () => adoptJobs(places, adopt, options.log),
+    takeOver: () => takeOverJobs(places, build, options.log),
   };
 }
 

@@ -39,7 +39,7 @@ sub put_into {
   syswrite($file, $text) or give_up("$path: $!");
 }
 syscall($session) != -1 or give_up("setsid: $!");
-if (open(my $precedence, ">", "/proc/self/autogroup")) { syswrite $precedence, "${hurried}" }
+if (open(my $precedence, ">", "/proc/self/autogroup")) { syswrite $precedence, "${hurried}"; close $precedence }
 put_into("$cgroup/cgroup.procs", "0");
 $root =~ s{/$}{};
 mount_at("$root/", $at, "none", $bind, "");

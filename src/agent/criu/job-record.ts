@@ -1,5 +1,5 @@
 // Writes and reads the record from which the next agent takes a job over, and the passport of a job's images.
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
 import { amount, fields, oneOf, perhaps, readJson, text, whole } from '../../base/fields.ts';
@@ -34,6 +34,11 @@ export async function writeRecord(body: Body, stage: Stage, to?: number): Promis
   const path = join(body.directory, recordName);
   await writeFile(`${path}.new`, JSON.stringify(record));
   await rename(`${path}.new`, path);
+}
+
+/** Removes the record of a copy that must never run. */
+export async function forgetRecord(directory: string): Promise<void> {
+  await rm(join(directory, recordName), { force: true });
 }
 
 /** Returns undefined only if there is no record, because the job was not completely here. Throws system errors, and `WireError` `shape` for a damaged file. */

@@ -12,6 +12,8 @@ export interface ProcessStat {
   readonly foreground: number;
   /** Nice value, -20 to 19. */
   readonly nice: number;
+  /** Processor time of all its threads, in clock ticks. */
+  readonly ticks: number;
   /** Start time, in clock ticks after boot. */
   readonly start: number;
   /** Scheduling policy: 0 normal, 1 FIFO, 2 RR, 6 deadline (sched(7)). */
@@ -34,6 +36,7 @@ export function parseProcessStat(text: string): ProcessStat {
     session: number(6),
     foreground: number(8),
     nice: number(19),
+    ticks: number(14) + number(15),
     start: number(22),
     policy: number(41),
   };
@@ -61,6 +64,19 @@ export function parseMemory(status: string): number {
   let kilobytes = 0;
   for (const [, number] of status.matchAll(/^(?:RssAnon|RssShmem|VmSwap):\s+(\d+) kB$/gm)) kilobytes += Number(number);
   return kilobytes * 1024;
+}
+
+/** The flag of a process that has not called execve(2) since it was forked: PF_FORKNOEXEC. All processes that criu has restored have it. */
+const forkedOnly = 0x40;
+
+/**
+ * Returns a text that changes when a process starts another program or loads a library, either of which may look at the processor: the sizes of its code.
+ * Undefined if the process has ended.
+ */
+export function codeOf(pid: number): string | undefined {
+  const [stat, sizes] = [textNow(`/proc/${pid}/stat`), textNow(`/proc/${pid}/status`).match(/^Vm(?:Exe|Lib):.*$/gm)];
+  if (stat === '' || sizes === null) return undefined;
+  return `${Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[6]) & forkedOnly} ${sizes.join()}`;
 }
 
 /** Signals that the driver of a terminal sends to the foreground. */

@@ -1,14 +1,14 @@
 // A job that runs on this node: its streams, its signals, its end, and its departure to another node.
 // The memory leaves in rounds of pages while the job runs on; a last dump of the frozen job has the rest.
-import { watch, writeFileSync } from 'node:fs';
-import { mkdir, readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises';
+import { writeFileSync } from 'node:fs';
+import { mkdir, readFile, readlink, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
 import { type JobNotes, jobNotes } from '../job/notes.ts';
 import type { FrozenJob, Round, RunningJob, TakePages, Usage } from '../job/types.ts';
-import { equal, hurried } from '../machine/precedence.ts';
+import { equal, hurried, last } from '../machine/precedence.ts';
 import type { Window } from '../messages/job-spec.ts';
 import type { Obstacle } from '../messages/jobs.ts';
 import type { Ended } from '../messages/streams.ts';
@@ -17,8 +17,10 @@ import { type Body, endProcess, type Places, removePlace, type Sides } from './b
 import { type Dumper, type DumpOptions, startDumper } from './criu.ts';
 import { parseDumpStatistics } from './criu-words.ts';
 import { packImages } from './images.ts';
+import { filesIn, lineOf } from './job-directory.ts';
 import { type Passport, writeRecord } from './job-record.ts';
-import { type ProcessStat, parseMemory, parseProcessStat, recipients, textNow } from './processes.ts';
+import { mendImages, type Waits, waitsOf } from './mending.ts';
+import { codeOf, type ProcessStat, parseMemory, parseProcessStat, recipients, textNow } from './processes.ts';
 import { writtenSince } from './soft-dirty.ts';
 import { leadsSession } from './terminal.ts';
 
@@ -41,6 +43,9 @@ export class Job implements RunningJob {
   private readonly body: Body;
   /** Number of finished rounds of pre-copy, on which the next round builds. */
   private rounds = 0;
+  private waits: Waits = new Map();
+  /** The code that the job's processes had when they were restored here; none for a job that began here, or that another agent took in. */
+  private restoredCode: ReadonlySet<string | undefined> = new Set();
   private away = false;
   private isRemoved = false;
   private readonly look: (body: Body) => Promise<readonly Obstacle[]>;
@@ -94,6 +99,22 @@ export class Job implements RunningJob {
     };
   }
 
+  /** Notes the code of a job that has been restored, before it runs. */
+  noteCode(): void {
+    this.restoredCode = new Set(this.body.cgroup.pids().map(codeOf));
+  }
+
+  hasNewCode(): boolean {
+    return this.body.cgroup
+      .pidsIfThere()
+      .map(codeOf)
+      .some((code) => code !== undefined && !this.restoredCode.has(code));
+  }
+
+  giveWay(isOn: boolean): void {
+    this.body.cgroup.precede(isOn ? last : equal);
+  }
+
   async obstacles(): Promise<readonly Obstacle[]> {
     return this.look(this.body);
   }
@@ -102,7 +123,7 @@ export class Job implements RunningJob {
     const round = this.rounds + 1;
     const directory = await this.imageDirectory(round);
     try {
-      await this.withDumper('pre-dump', { directory, previous: this.previous(), pages }, (dumper) => dumper.dump());
+      await this.withDumper('pre-dump', { directory, previous: this.previous(), pages }, (dumper) => this.dump(dumper));
     } catch (error) {
       await this.forgetRounds();
       throw error;
@@ -117,8 +138,7 @@ export class Job implements RunningJob {
     return this.withDumper('dump', { directory, previous: this.previous(), pages }, (dumper) => {
       begun();
       return this.freezeToSave(async () => {
-        await dumper.dump();
-        await writeFile(join(directory, passportName), JSON.stringify(await this.passport()));
+        await this.dump(dumper, directory);
         return packImages(await filesIn(directory));
       });
     });
@@ -169,7 +189,7 @@ export class Job implements RunningJob {
   }
 
   /** Takes over a job that the previous agent had frozen. The images are lost with the move for which they were made. */
-  async adoptFrozen(): Promise<FrozenJob> {
+  async takeOverFrozen(): Promise<FrozenJob> {
     this.output.drain();
     this.errors?.drain();
     await this.input.take();
@@ -210,12 +230,13 @@ export class Job implements RunningJob {
   }
 
   async checkpoint(directory: string, onStanding: () => void = () => {}): Promise<void> {
+    // Output that comes again is left out by its bytes, and the relay of an adopted program does not cut its frames in the same places twice.
+    if (this.spec.adopted) throw new FarmError('job.immovable', 'an adopted program has no checkpoints', 'start it with mosrun -A MINUTES');
     const images = join(directory, 'images');
     await mkdir(images, { recursive: true, mode: 0o700 });
     const standing = await this.withDumper('dump', { directory: images, previous: undefined, pages: undefined }, (dumper) =>
       this.freezeToSave(async () => {
-        await dumper.dump();
-        await writeFile(join(images, passportName), JSON.stringify(await this.passport()));
+        await this.dump(dumper, images);
         return Buffer.alloc(0);
       }),
     );
@@ -227,8 +248,14 @@ export class Job implements RunningJob {
     }
   }
 
-  private async passport(): Promise<Passport> {
-    return { pipes: this.body.pipes, cpuTime: this.body.cpuTime + this.body.cgroup.cpuTime() };
+  /** Lets criu dump the job. `images`: the directory of a whole dump, whose images are made ready to be restored. */
+  private async dump(dumper: Dumper, images?: string): Promise<void> {
+    const { cgroup, pipes, cpuTime } = this.body;
+    this.waits = waitsOf(cgroup.threads(), this.waits);
+    await dumper.dump();
+    if (images === undefined) return;
+    await mendImages(images, this.waits);
+    await writeFile(join(images, passportName), JSON.stringify({ pipes, cpuTime: cpuTime + cgroup.cpuTime() } satisfies Passport));
   }
 
   private previous(): string | undefined {
@@ -273,26 +300,6 @@ export class Job implements RunningJob {
   }
 }
 
-/** Waits for a line in a file that another process writes, and returns the line. Returns undefined as soon as `given` says that nobody needs it any more. */
-async function lineOf(directory: string, name: string, given: () => boolean): Promise<string | undefined> {
-  let changed = (): void => {};
-  const watcher = watch(directory, () => changed());
-  watcher.on('error', () => changed());
-  try {
-    for (;;) {
-      const change = new Promise<void>((resolve) => {
-        changed = resolve;
-      });
-      const text = textNow(join(directory, name));
-      if (given()) return undefined;
-      if (text.endsWith('\n')) return text.trim();
-      await change;
-    }
-  } finally {
-    watcher.close();
-  }
-}
-
 function absent(error: unknown): Buffer {
   if (systemCode(error) === 'ENOENT') return Buffer.alloc(0);
   throw error;
@@ -302,13 +309,4 @@ function absent(error: unknown): Buffer {
 function closed(error: unknown): string {
   if (['ENOENT', 'ESRCH'].includes(systemCode(error) ?? '')) return 'closed';
   throw error;
-}
-
-/** Reads criu's images in a directory, without the log. The pages are not among them, because they went to the page server. */
-async function filesIn(directory: string): Promise<readonly { readonly name: string; readonly content: Buffer }[]> {
-  const entries = await readdir(directory, { withFileTypes: true });
-  const names = entries.filter((entry) => entry.isFile() && entry.name !== 'criu.log').map(({ name }) => name);
-  const files = await Promise.all(names.map(async (name) => ({ name, content: await readFile(join(directory, name)) })));
-  if (!names.includes('inventory.img')) throw new FarmError('job.immovable', 'criu left no images', 'see the log of the agent');
-  return files;
 }

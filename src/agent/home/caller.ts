@@ -62,9 +62,9 @@ const resources: Readonly<Record<string, string>> = {
 
 /**
  * Reads the caller. Throws `FarmError` `job.caller` for a process that is not a mosrun, or that is in a container or sandbox: the job would run outside of it.
- * `own`: the texts of this agent's process.
+ * `own`: the texts of this agent's process. `isAdopted`: the process is any program, or the deputy that such a program has become.
  */
-export function readCaller(pid: number, texts: ProcessTexts, own: Pick<ProcessTexts, 'status' | 'namespaces'>): Caller {
+export function readCaller(pid: number, texts: ProcessTexts, own: Pick<ProcessTexts, 'status' | 'namespaces'>, isAdopted = false): Caller {
   const status = fields(texts.status);
   const { start, nice: niceness } = parseProcessStat(texts.stat);
   const ids = (name: string) =>
@@ -78,9 +78,9 @@ export function readCaller(pid: number, texts: ProcessTexts, own: Pick<ProcessTe
   const [gid] = gids;
   if (uid === undefined || gid === undefined || texts.stat === '') throw refused(`process ${pid} cannot be read`);
   if (uids.some((id) => id !== uid) || gids.some((id) => id !== gid)) throw refused('it runs with the rights of two users');
-  const [, script = '', ...args] = texts.cmdline.replace(/\0$/, '').split('\0');
-  const name = basename(script);
-  if (!mosrunNames.includes(name)) throw refused(`process ${pid} is not mosrun`);
+  const words = texts.cmdline.replace(/\0$/, '').split('\0');
+  const [name, args] = isAdopted ? ['farm', words] : [basename(words[1] ?? ''), words.slice(2)];
+  if (!isAdopted && !mosrunNames.includes(name)) throw refused(`process ${pid} is not mosrun`);
   checkWalls(uid, status, texts.namespaces, fields(own.status), own.namespaces);
   const environment = texts.environ.split('\0').filter((entry) => entry.includes('='));
   return {

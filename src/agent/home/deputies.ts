@@ -1,6 +1,6 @@
 // Takes in the deputies of this node, which are mosrun processes that wait for jobs, and gets these jobs to run.
 // A job is started somewhere (beginning.ts), connected again after a change of agents (inherited.ts), or restored from a checkpoint.
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError, sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
@@ -11,19 +11,22 @@ import type { Link } from '../link/link.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import type { Wishes } from '../messages/luggage.ts';
 import { readStreamsHeader, streamsPurpose } from '../messages/streams.ts';
+import { type Adoptees, expectAdoptees } from './adoptees.ts';
 import { type AwaitedOptions, awaitJobs, type HomeJobs } from './awaited.ts';
 import { beginSomewhere } from './beginning.ts';
 import type { Caller } from './caller.ts';
 import { makeDeputiesDirectory, watchDeputies } from './deputies-directory.ts';
-import { type Deputy, lostStatus, openDeputy } from './deputy.ts';
+import { callerOf, type Deputy, lostStatus, openDeputy } from './deputy.ts';
 import { drainedByDeputy, isShortage } from './deputy-files.ts';
 import { hostGuests } from './guests.ts';
 import { openHomeTable } from './home-table.ts';
-import { type Adopt, inheritJobs } from './inherited.ts';
+import { inheritJobs, type TakeFound } from './inherited.ts';
 import { type MapNodes, parseMosrun } from './mosrun-options.ts';
-import { deputyOf, isOfSameProcess, jobIds, specOf } from './specification.ts';
+import { deputyOf, type HomeOfJob, isOfSameProcess, jobIds, specOf } from './specification.ts';
 
-const defaultDirectory = '/run/farm-agent/deputies';
+const deputiesDirectory = '/run/farm-agent/deputies';
+/** Returns the directory for the deputies of adopted programs. The agent makes their files, and no other user can take their names first. */
+export const adoptedDirectory = (deputies = deputiesDirectory): string => join(dirname(deputies), 'adopted');
 /** Most deputies of a node. A user with so many jobs has made a mistake in a loop, and each deputy takes a handful of the agent's descriptors. */
 const deputiesMax = 1000;
 /** Exit status of mosrun itself, for wrong usage and for a job that could not be started. */
@@ -46,7 +49,7 @@ export interface DeputiesOptions extends Pick<AwaitedOptions, 'lost' | 'ended'> 
   readonly image?: string;
   /** Called when a job of any home has been started on this node: from now on it may be moved. */
   readonly started?: (job: RunningJob, attached: Attached, options: Wishes) => void;
-  readonly adopt?: Adopt;
+  readonly takeFound?: TakeFound;
   /** Prepares the job `old` to be restored for this caller, under a new id (mosrun -R). `Restored.run` starts it. Throws `FarmError`. */
   readonly restore?: (old: JobId, fresh: { readonly id: JobId; readonly caller: Caller; readonly window: JobSpec['window'] }) => Promise<Restored>;
 }
@@ -59,7 +62,7 @@ export interface Restored {
   readonly run: () => Promise<void>;
 }
 
-export interface Deputies extends HomeJobs {
+export interface Deputies extends HomeJobs, Pick<Adoptees, 'expect'> {
   /** Connects the streams of a job that has come to this node; the job's home learns of the move by this. */
   readonly attach: Attach;
   /** Ends a copy of a job that runs here, because that copy is not the job any more. */
@@ -71,8 +74,10 @@ export interface Deputies extends HomeJobs {
 
 /** Throws system errors where `directory` cannot be made. */
 export async function startDeputies(options: DeputiesOptions): Promise<Deputies> {
-  const { self, hostname, link, log, directory = defaultDirectory } = options;
+  const { self, hostname, link, log, directory = deputiesDirectory } = options;
   makeDeputiesDirectory(directory);
+  const adopted = adoptedDirectory(directory);
+  mkdirSync(adopted, { recursive: true, mode: 0o711 });
   const table = openHomeTable(join(dirname(directory), 'homes'));
   const deputies = new Map<string, Deputy | 'opening'>();
   /** Deputies that could not be opened, for want of descriptors for example, and that the log has named. */
@@ -81,22 +86,36 @@ export async function startDeputies(options: DeputiesOptions): Promise<Deputies>
   let isClosed = false;
   const guests = hostGuests(options);
   const awaited = awaitJobs({ ...options, table, hasProcess: (name) => deputies.has(name) });
-  const inherited = inheritJobs({ ...options, table, guests, lose: awaited.lose, forget: (id) => awaited.finish(id, lostStatus) });
+  const adoptees = expectAdoptees({ table, attach: guests.attach, homeOf });
+  const takeFound: TakeFound = (id) => (adoptees.came(id) ? 'undecided' : options.takeFound?.(id));
+  const inherited = inheritJobs({ ...options, takeFound, table, guests, lose: awaited.lose, forget: (id) => awaited.finish(id, lostStatus) });
 
   link.serve(streamsPurpose, (from, header, stream) => {
     if (!isClosed) return awaited.connect(from, readStreamsHeader(header), stream);
     stream.destroy(); // the next agent takes the job's next attempt to connect
   });
 
+  /** Returns the directory of the deputy with this pid. */
+  function pathOf(name: string): string {
+    const isEntered = [...table.jobs.values()].some(({ spec }) => spec.adopted && String(spec.deputy) === name);
+    return join(isEntered || existsSync(join(adopted, name)) ? adopted : directory, name);
+  }
+
   async function take(name: string): Promise<void> {
+    if (isClosed || deputies.has(name)) return;
+    const path = pathOf(name);
+    /** True if the process is being adopted now, and this directory is one that somebody else has made in its name. */
+    const isFalse = (): boolean => pathOf(name) !== path;
     // inotify also tells when a directory is gone.
-    if (isClosed || deputies.has(name) || !existsSync(join(directory, name))) return;
+    if (!existsSync(path)) return;
     deputies.set(name, 'opening');
     let id: JobId | undefined;
     try {
-      await drainedByDeputy(join(directory, name), () => isClosed);
+      await drainedByDeputy(path, () => isClosed || isFalse());
       if (isClosed) return;
-      const deputy: Deputy = await openDeputy(join(directory, name), Number(name), {
+      const caller = await callerOf(Number(name), dirname(path) === adopted);
+      if (isFalse()) throw new FarmError('job.files', `process ${name} is no mosrun`);
+      const deputy: Deputy = openDeputy(path, caller, {
         ready(caller, streams, window) {
           id = idOf(caller);
           void begin(deputy, id, streams, window).catch((error: unknown) => {
@@ -125,20 +144,21 @@ export async function startDeputies(options: DeputiesOptions): Promise<Deputies>
       if (deputies.size > deputiesMax) deputy.end(unable, new FarmError('job.many', `this node has ${deputiesMax} jobs already`));
     } catch (error) {
       deputies.delete(name);
-      if (isShortage(error)) {
-        if (!unreadable.has(name)) log('warn', 'deputy.unreadable', { file: join(directory, name), reason: sentence(error) });
-        unreadable.add(name); // the next look, in a second, tries again
-        return;
-      }
-      refuseAt(join(directory, name), error);
-      await forsakeAll(name);
+      await refuse(name, path, error);
     }
   }
 
-  /** Removes a directory without a deputy: it was left over, or is not what it should be. */
-  function refuseAt(path: string, error: unknown): void {
+  /** Removes a directory without a deputy: it was left over, or is not what it should be. After a shortage the next look, in a second, tries again. */
+  async function refuse(name: string, path: string, error: unknown): Promise<void> {
+    if (isShortage(error)) {
+      if (!unreadable.has(name)) log('warn', 'deputy.unreadable', { file: path, reason: sentence(error) });
+      unreadable.add(name);
+      return;
+    }
     log('warn', 'deputy.refused', { file: path, reason: sentence(error) });
+    const isOwn = pathOf(name) === path;
     rmSync(path, { recursive: true, force: true });
+    if (isOwn) await forsakeAll(name);
   }
 
   async function forsake(id: JobId): Promise<void> {
@@ -153,7 +173,7 @@ export async function startDeputies(options: DeputiesOptions): Promise<Deputies>
 
   /** Returns true if the process that waits for the job is still there. */
   function isAwaited(id: JobId, pid: number): boolean {
-    const stat = existsSync(join(directory, String(pid))) ? statOf(pid) : undefined;
+    const stat = existsSync(pathOf(String(pid))) ? statOf(pid) : undefined;
     return stat !== undefined && isOfSameProcess(id, idOf(stat));
   }
 
@@ -178,8 +198,7 @@ export async function startDeputies(options: DeputiesOptions): Promise<Deputies>
     if (caller.fault !== undefined) throw caller.fault;
     const run = parseMosrun(caller.name, caller.args, options.nodes ?? (() => []));
     if (run.restore !== undefined) return await restore(run.restore, { id, caller, window });
-    const at = { id, home: self, hostname, mounts: await options.mounts(), image: options.image ?? '' };
-    const spec = specOf(caller, run, at, { streams, window });
+    const spec = specOf(caller, run, await homeOf(caller), { streams, window });
     const began = Date.now();
     await beginSomewhere(spec, run, {
       ...{ self, link, ...(options.place === undefined ? {} : { place: options.place }) },
@@ -189,6 +208,10 @@ export async function startDeputies(options: DeputiesOptions): Promise<Deputies>
         table.put({ spec, options: run.options, node, moves: 0, state: 'starting', began, since: began });
       },
     });
+  }
+
+  async function homeOf(caller: Caller): Promise<HomeOfJob> {
+    return { id: idOf(caller), home: self, hostname, mounts: await options.mounts(), image: options.image ?? '' };
   }
 
   async function restore(old: JobId, fresh: { readonly id: JobId; readonly caller: Caller; readonly window: JobSpec['window'] }): Promise<void> {
@@ -201,7 +224,7 @@ export async function startDeputies(options: DeputiesOptions): Promise<Deputies>
 
   for (const id of table.known()) {
     if (isAwaited(id, Number(deputyOf(id)))) continue;
-    rmSync(join(directory, deputyOf(id)), { recursive: true, force: true });
+    rmSync(pathOf(deputyOf(id)), { recursive: true, force: true });
     await forsake(id);
   }
   const unwatch = watchDeputies(directory, {
@@ -211,15 +234,18 @@ export async function startDeputies(options: DeputiesOptions): Promise<Deputies>
     },
     log,
   });
+  const unwatchAdopted = watchDeputies(adopted, { found: (name) => void take(name), look() {}, log });
 
   return {
     ...awaited.home,
+    expect: adoptees.expect,
     attach: guests.attach,
     discard: guests.discard,
     homeGone: guests.homeGone,
     async close() {
       isClosed = true;
       unwatch();
+      unwatchAdopted();
       await guests.leave(); // first, so that the jobs of this home that run here say no more
       await awaited.leave();
       for (const deputy of deputies.values()) if (deputy !== 'opening') await deputy.leave();

@@ -39,9 +39,9 @@ export interface Deputy {
   leave(): Promise<HomeStreamsState | undefined>;
 }
 
-/** Throws `FarmError` `job.caller`, `job.files`, and a system error where the process is gone. */
-export async function openDeputy(directory: string, pid: number, events: DeputyEvents): Promise<Deputy> {
-  const caller = await callerOf(pid);
+/** Throws `FarmError` `job.files`. */
+export function openDeputy(directory: string, caller: Caller, events: DeputyEvents): Deputy {
+  const { pid } = caller;
   const files = openDeputyFiles(directory, caller.uid);
   let streams: HomeStreams | undefined;
   let isOver = false;
@@ -178,7 +178,8 @@ function windowOf([rows = '', columns = '']: readonly string[]): Window | undefi
   return isSize(rows) && isSize(columns) ? { rows: Number(rows), columns: Number(columns) } : undefined;
 }
 
-async function callerOf(pid: number): Promise<Caller> {
+/** Throws `FarmError` `job.caller`, and a system error where the process is gone. */
+export async function callerOf(pid: number, isAdopted: boolean): Promise<Caller> {
   const text = (name: string) => readFile(`/proc/${pid}/${name}`, 'latin1');
   const link = (of: number | 'self', name: string) => readlink(`/proc/${of}/${name}`, 'latin1');
   const spaces = ['ns/mnt', 'ns/user'];
@@ -186,5 +187,5 @@ async function callerOf(pid: number): Promise<Caller> {
     ...[text('status'), text('stat'), text('limits'), text('cmdline'), text('environ'), link(pid, 'cwd')],
     ...[readFile('/proc/self/status', 'utf8'), Promise.all(spaces.map((name) => link(pid, name))), Promise.all(spaces.map((name) => link('self', name)))],
   ] as const);
-  return readCaller(pid, { status, stat, limits, cmdline, environ, cwd, namespaces }, { status: own, namespaces: ownNamespaces });
+  return readCaller(pid, { status, stat, limits, cmdline, environ, cwd, namespaces }, { status: own, namespaces: ownNamespaces }, isAdopted);
 }

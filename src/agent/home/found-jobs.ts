@@ -4,7 +4,7 @@
 import { sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import type { JobId } from '../../cluster/job-id.ts';
-import type { Adopted } from '../criu/adoption.ts';
+import type { Found } from '../criu/taking-over.ts';
 import type { RunningJob } from '../job/types.ts';
 import { fateAt } from '../job/whereabouts.ts';
 import type { Link } from '../link/link.ts';
@@ -15,10 +15,10 @@ const askPause = 2000;
 /** Pause before a job is looked at again that could not be read, in milliseconds. */
 const readPause = 60_000;
 
-export interface AdoptedOptions {
+export interface FoundOptions {
   readonly self: number;
   readonly link: Link;
-  /** Called with each job that turns out to run here after `takeAdopted` has settled. */
+  /** Called with each job that turns out to run here after `takeFound` has settled. */
   readonly runs: (job: RunningJob) => void;
   readonly after: (milliseconds: number, run: () => void) => void;
   readonly log: Log;
@@ -35,12 +35,12 @@ export interface FoundJobs {
   holds(id: JobId): Holds;
 }
 
-export async function takeAdopted(found: readonly Adopted[], { self, link, runs, after, log }: AdoptedOptions): Promise<FoundJobs> {
+export async function takeFound(found: readonly Found[], { self, link, runs, after, log }: FoundOptions): Promise<FoundJobs> {
   const running = new Map<JobId, RunningJob>();
   /** Jobs of which it is not known yet whether they run here. */
   const undecided = new Map<JobId, 'given' | 'stands'>();
 
-  async function settle(one: Adopted, goOn: (job: RunningJob) => void): Promise<void> {
+  async function settle(one: Found, goOn: (job: RunningJob) => void): Promise<void> {
     if (one.kind === 'running') goOn(one.job);
     else if (one.kind === 'arrived') await one.arriving.drop();
     else if (one.kind === 'given') {
@@ -61,7 +61,7 @@ export async function takeAdopted(found: readonly Adopted[], { self, link, runs,
     after(pause, () => void untilDone(pause, attempt));
   }
 
-  async function decide({ job, frozen, to }: Adopted & { readonly kind: 'given' }): Promise<boolean> {
+  async function decide({ job, frozen, to }: Found & { readonly kind: 'given' }): Promise<boolean> {
     const { id } = job.spec;
     const fate = await fateAt(to, id, { self, link, log });
     if (fate === undefined) {
@@ -75,7 +75,7 @@ export async function takeAdopted(found: readonly Adopted[], { self, link, runs,
     return true;
   }
 
-  async function lookAgain({ id, again }: Adopted & { readonly kind: 'unreadable' }): Promise<boolean> {
+  async function lookAgain({ id, again }: Found & { readonly kind: 'unreadable' }): Promise<boolean> {
     const one = await again();
     if (one?.kind === 'unreadable') return false;
     undecided.delete(id);

@@ -16,14 +16,14 @@ import type { HomeTable } from './home-table.ts';
 const returnPatience = 60_000;
 
 /** Returns a job that has run here since before this agent was started. `undecided`: it is not known yet whether the job runs here. */
-export type Adopt = (id: JobId) => RunningJob | 'undecided' | undefined;
+export type TakeFound = (id: JobId) => RunningJob | 'undecided' | undefined;
 
 export interface InheritedOptions {
   readonly self: number;
   readonly table: HomeTable;
   readonly guests: Pick<Guests, 'attach' | 'discard'>;
   readonly log: Log;
-  readonly adopt?: Adopt;
+  readonly takeFound?: TakeFound;
   readonly started?: (job: RunningJob, attached: Attached, options: Wishes) => void;
   /** Called when a job is not where it should be. The job may go on from a checkpoint. */
   readonly lose: (id: JobId, why: string) => void;
@@ -40,16 +40,16 @@ export interface Inherited {
   endHere(id: JobId): Promise<void>;
 }
 
-export function inheritJobs({ self, table, guests, log, adopt, started, lose, forget }: InheritedOptions): Inherited {
+export function inheritJobs({ self, table, guests, log, takeFound, started, lose, forget }: InheritedOptions): Inherited {
   async function endHere(id: JobId): Promise<void> {
-    const kept = adopt?.(id);
+    const kept = takeFound?.(id);
     if (kept === undefined || kept === 'undecided') return;
     guests.attach(kept, 'found');
     await guests.discard(id);
   }
 
   async function resumeHere(id: JobId, options: Wishes): Promise<void> {
-    const kept = adopt?.(id);
+    const kept = takeFound?.(id);
     if (kept === 'undecided') return; // if the job turns out to run, it connects its streams
     if (kept === undefined) {
       await setImmediate(); // the streams that were left are read first: they may tell that the job has ended

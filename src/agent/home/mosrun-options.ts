@@ -17,6 +17,8 @@ export interface Run {
   readonly place: Place;
   /** True if the job may run anywhere when it cannot run at `place`. */
   readonly force: boolean;
+  /** True after --portable. */
+  readonly portable?: true;
   readonly options: Wishes;
 }
 
@@ -41,7 +43,8 @@ const wrappers: Readonly<Record<string, readonly string[]>> = {
 export const mosrunNames: readonly string[] = Object.keys(wrappers);
 
 const usages: Readonly<Record<string, string>> = {
-  mosrun: 'mosrun [-h|-ID|-jLIST|-b] [-F] [-l|-L|-k] [-c|-i] [-n|-s|-f|-t SECONDS|-d KEEP] [-A MINUTES] [-z] PROGRAM [ARGUMENT...], or mosrun -R JOB',
+  mosrun:
+    'mosrun [-h|-ID|-jLIST|-b] [-F] [-l|-L|-k] [-c|-i] [-n|-s|-f|-t SECONDS|-d KEEP] [-A MINUTES] [--portable] [-z] PROGRAM [ARGUMENT...], or mosrun -R JOB',
   nomig: 'nomig [-z] PROGRAM [ARGUMENT...]',
   runhome: 'runhome [-z] PROGRAM [ARGUMENT...]',
   runon: 'runon ID [-F] [-z] PROGRAM [ARGUMENT...]',
@@ -62,6 +65,7 @@ interface Said {
   checkpoint?: number;
   restore?: string;
   named: boolean;
+  portable?: true;
 }
 
 type Flag = (said: Said) => void;
@@ -154,7 +158,8 @@ function parse(name: string, args: readonly string[], nodes: MapNodes): Run {
   if (program === undefined || program === '') throw wrong('name a program');
   const argv0 = said.named ? rest.shift() : undefined;
   if (said.named && argv0 === undefined) throw wrong('-z wants the name that the program gets after the program');
-  return { args: [program, ...rest], restore: said.restore, name: argv0, place: said.place ?? { kind: 'here' }, force: said.force, options: chosen(said) };
+  const { restore, place = { kind: 'here' }, force, portable } = said;
+  return { args: [program, ...rest], restore, name: argv0, place, force, options: chosen(said), ...(portable && { portable }) };
 }
 
 /** Returns true for a letter with a value. -R is two options: openMosix's without one, and farm's with the id of a job. */
@@ -164,6 +169,10 @@ function takesValue(letter: string, value: string | undefined): boolean {
 
 /** Reads the options in `word`. `rest`: the words after it, for the value of its last letter. */
 function readOption(said: Said, word: string, rest: string[]): void {
+  if (word === '--portable') {
+    said.portable = true;
+    return;
+  }
   const id = /^-(\d*)/.exec(word)?.[1] ?? '';
   if (id !== '') toPlace(said, { kind: 'one', nodes: [nodeId(id)] }, true);
   for (const { letter, value } of optionsIn(`-${word.slice(1 + id.length)}`, rest, takesValue)) {

@@ -1,6 +1,7 @@
 // Describes a new job, from what the kernel says of its mosrun process, proc(5), and what its node adds.
 import { readFile } from 'node:fs/promises';
 import type { JobId } from '../../cluster/job-id.ts';
+import { portableTunables } from '../job/versions.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import type { Caller } from './caller.ts';
 import type { Run } from './mosrun-options.ts';
@@ -47,7 +48,16 @@ export interface HomeOfJob {
   readonly image: string;
 }
 
-export function specOf(caller: Caller, { args, name }: Pick<Run, 'args' | 'name'>, at: HomeOfJob, shown: Pick<JobSpec, 'streams' | 'window'>): JobSpec {
-  const { pid: deputy, uid, gid, groups, umask, niceness, limits, directory, environment } = caller;
-  return { ...at, ...shown, deputy, args, name, environment: [...environment, `FARM_JOB=${at.id}`], directory, umask, uid, gid, groups, niceness, limits };
+export function specOf(caller: Caller, run: Pick<Run, 'args' | 'name' | 'portable'>, at: HomeOfJob, shown: Pick<JobSpec, 'streams' | 'window'>): JobSpec {
+  const { pid: deputy, uid, gid, groups, umask, niceness, limits, directory } = caller;
+  const { args, name, portable } = run;
+  const environment = [...(portable ? withPortableTunables(caller.environment) : caller.environment), `FARM_JOB=${at.id}`];
+  return { ...at, ...shown, deputy, args, name, environment, directory, umask, uid, gid, groups, niceness, limits, ...(portable && { portable }) };
+}
+
+/** The user's own tunables stay; of two values for one tunable glibc takes the last. */
+function withPortableTunables(environment: readonly string[]): readonly string[] {
+  const name = 'GLIBC_TUNABLES=';
+  const own = environment.find((entry) => entry.startsWith(name));
+  return [...environment.filter((entry) => entry !== own), `${own === undefined ? name : `${own}:`}${portableTunables}`];
 }

@@ -28,6 +28,8 @@ export interface HpcJob {
   readonly asked: string;
   /** Lines about the job's checkpoints; empty for a job without checkpoints. */
   readonly saved: readonly string[];
+  /** True for a plain process, which becomes a job when it is to move. */
+  readonly isPlain?: boolean;
 }
 
 /** A job of another home that runs here. */
@@ -49,6 +51,8 @@ export interface HpcGuest {
 
 export interface JobSource {
   readonly jobs: () => readonly HpcJob[];
+  /** Describes a plain process as a job; undefined if there is none with this pid, or if this node adopts none. */
+  readonly plain: (pid: number) => HpcJob | undefined;
   readonly guests: () => readonly HpcGuest[];
   /** Moves a job: `place` is a node, 0 for the job's home, or -1 for the balancer's choice. @throws FarmError */
   readonly send: (pid: number, place: string) => void;
@@ -68,6 +72,7 @@ export function jobsDirectory(source: JobSource, take: Taking): LiveDirectory {
   const file = (pid: number, read: (job: HpcJob) => string): LiveFile => ({ kind: 'file', read: () => `${read(findJob(source, pid))}\n` });
   return numbered(
     () => source.jobs(),
+    source.plain,
     ({ pid, uid }) => {
       const goto = (name: string): LiveFile => ({
         ...file(pid, ({ asked }) => asked),
@@ -76,6 +81,7 @@ export function jobsDirectory(source: JobSource, take: Taking): LiveDirectory {
       });
       return {
         where: file(pid, ({ atHome, node }) => (atHome ? '0' : String(node))),
+        info: file(pid, (job) => JSON.stringify(job)),
         nmigs: file(pid, ({ moves }) => String(moves)),
         cantmove: {
           kind: 'file',
@@ -100,6 +106,7 @@ export function guestsDirectory(source: JobSource, take: Taking): LiveDirectory 
   const file = (pid: number, read: (guest: HpcGuest) => string): LiveFile => ({ kind: 'file', read: () => `${read(findGuest(source, pid))}\n` });
   return numbered(
     () => source.guests(),
+    () => undefined,
     ({ pid }) => {
       const goto = (name: string): LiveFile => ({
         ...file(pid, () => ''),
@@ -118,7 +125,7 @@ export function guestsDirectory(source: JobSource, take: Taking): LiveDirectory 
 }
 
 function findJob(source: JobSource, pid: number): HpcJob {
-  const job = source.jobs().find((one) => one.pid === pid);
+  const job = source.jobs().find((one) => one.pid === pid) ?? source.plain(pid);
   if (job === undefined) throw new TreeError('STALE', `job ${pid} has ended`);
   return job;
 }
@@ -129,16 +136,17 @@ function findGuest(source: JobSource, pid: number): HpcGuest {
   return guest;
 }
 
-/** Returns a directory with one subdirectory for each item of `list`, named by its process id. */
+/** Returns a directory with one subdirectory for each item of `list`, named by its process id. `unlisted` finds further items, which no listing shows. */
 function numbered<Item extends { readonly pid: number }>(
   list: () => readonly Item[],
+  unlisted: (pid: number) => Item | undefined,
   files: (item: Item) => Readonly<Record<string, LiveObject>>,
 ): LiveDirectory {
   return {
     kind: 'directory',
     names: () => list().map(({ pid }) => String(pid)),
     child(name) {
-      const item = list().find(({ pid }) => String(pid) === name);
+      const item = list().find(({ pid }) => String(pid) === name) ?? (/^[1-9]\d{0,6}$/.test(name) ? unlisted(Number(name)) : undefined);
       if (item === undefined) return undefined;
       const all = new Map(Object.entries(files(item)));
       return { kind: 'directory', names: () => all.keys(), child: (file) => all.get(file) };

@@ -37,6 +37,10 @@ export interface Hosted {
   left: readonly { readonly node: number; readonly at: number }[];
   wishes: Luggage['wishes'];
   recalled: boolean;
+  /** The features of the processor that the job had seen when it came, if this one has more. */
+  fewerFeatures: readonly string[] | undefined;
+  /** The features that the job was said to need when it was last offered. */
+  offeredFeatures: readonly string[] | undefined;
   obstacles: readonly Obstacle[];
   obstaclesAt: number;
   /** Id of the node to which the job is moving now. */
@@ -57,6 +61,7 @@ export function hostedFrom(job: RunningJob, attached: Attached, luggage: Luggage
   return {
     ...{ job, attached, since: now, usedBefore: used, usedHere: 0, waitedHere: 0, memory: 0, processes: 1, cpu, dirtyRate, calls, moves, wishes, recalled },
     left: left.map(({ node, ago }) => ({ node, at: now - ago })),
+    ...{ fewerFeatures: undefined, offeredFeatures: undefined },
     // A new job counts as one that computes, so that forty that begin at once do not all begin here.
     samples: moves === 0 ? 1 : samplesFull,
     ...{ obstacles: [], obstaclesAt: Number.NEGATIVE_INFINITY, goingTo: undefined, attempts: 0, failures: 0, failure: undefined, restUntil: 0 },
@@ -77,7 +82,19 @@ function luggageHere(hosted: Hosted, now: number): Luggage {
 /** Returns what goes with the job as it leaves `self`. */
 export function luggageOf(hosted: Hosted, self: number, now: number): Luggage {
   const here = luggageHere(hosted, now);
-  return { ...here, moves: here.moves + 1, used: here.used + hosted.usedHere, left: leftWith(here.left, { node: self, ago: 0 }), recalled: false };
+  const left = leftWith(here.left, { node: self, ago: 0 });
+  return { ...here, moves: here.moves + 1, used: here.used + hosted.usedHere, left, recalled: false, features: hosted.offeredFeatures };
+}
+
+/** Returns the features that a processor needs for this job: all that its programs could see when they began. `own`: those of this node. */
+export function neededFeatures({ job, fewerFeatures }: Hosted, own: readonly string[]): readonly string[] {
+  if (job.spec.portable) return [];
+  return fewerFeatures === undefined || job.hasNewCode() ? own : fewerFeatures;
+}
+
+/** Returns true if the job was offered as one that needs less than this processor has, and has started something since. */
+export function hasOutgrownOffer({ job, fewerFeatures, offeredFeatures }: Hosted): boolean {
+  return fewerFeatures !== undefined && offeredFeatures === fewerFeatures && job.hasNewCode();
 }
 
 /** Writes the job's luggage down for the next agent. To be called when the job's user wants something else. */

@@ -1,5 +1,5 @@
 // Types of a job, and of the parts of the agent that start it, move it and connect its streams.
-// A job is what one `mosrun` started: its processes, in pid, mount, ipc, uts and time namespaces of their own, the deputy on its home node, and the streams
+// A job is what one `mosrun` started, or an adopted program: its processes, in pid, mount, ipc, uts and time namespaces of their own, the deputy on its home node, and the streams
 // between them.
 import type { Duplex, Readable, Writable } from 'node:stream';
 import type { JobSpec, Window } from '../messages/job-spec.ts';
@@ -34,6 +34,10 @@ export interface RunningJob {
   signal(name: NodeJS.Signals): Promise<void>;
   resize(window: Window): Promise<void>;
   usage(): Promise<Usage>;
+  /** Returns true if a program or a library of the job was started on this node, and so may use all instructions of this processor. */
+  hasNewCode(): boolean;
+  /** Lets all other programs of the node go first, or ends that. */
+  giveWay(isOn: boolean): void;
   obstacles(): Promise<readonly Obstacle[]>;
   /**
    * Sends one round of pre-copy, while the job runs on. If it throws, this move is over (`ArrivingJob.drop`), because the target lacks pages; the job runs on.

@@ -6,33 +6,41 @@ import { release } from 'node:os';
 import { systemCode } from '../../base/errors.ts';
 import type { Versions } from '../messages/luggage.ts';
 
-/** Processor flags that say how the machine is run, not what its programs can use: they differ between equal processors. */
-const noInstructions = new Set([
-  'hypervisor',
-  'constant_tsc',
-  'nonstop_tsc',
-  'tsc_known_freq',
-  'tsc_reliable',
-  'cpuid_fault',
-  'arat',
-  'ht',
-  'vmx',
-  'svm',
-  'ibrs',
-  'ibpb',
-  'stibp',
-]);
+/**
+ * Flags of /proc/cpuinfo that stand for instructions which programs can use. The others are about the kernel, power, virtual machines and the faults of
+ * processors, and differ even between equal PCs with another firmware.
+ */
+const instructionFlags = new RegExp(
+  `^(?:${[
+    'fpu|cx8|cx16|cmov|mmx.*|fxsr|3dnow.*|sse.*|ssse3|pni|misalignsse|lahf_lm|popcnt|abm|movbe|bmi[12]|adx|tbm|lwp|xop|fma4?|f16c|avx.*|amx.*|apx.*|mpx',
+    'aes|vaes|pclmulqdq|vpclmulqdq|gfni|sha_ni|sha512|sm[34]|rdrand|rdseed|rdtscp|rdpid|rdpru|xsave|xsavec|xsaveopt|fsgsbase|hle|rtm|tsxldtrk|ospke',
+    'clflush.*|clwb|clzero|cldemote|movdir.*|waitpkg|mwaitx|serialize|cmpccxadd|enqcmd|user_shstk',
+  ].join('|')})$`,
+);
 
-/** Returns the reason why `here` cannot thaw a job that was frozen at `there`, or undefined if it can. */
-export function mismatch(here: Versions, there: Versions): string | undefined {
+/** Returns the instructions among `needed` that a processor with these `features` does not have. */
+export function lacking(features: readonly string[], needed: readonly string[]): readonly string[] {
+  return needed.filter((feature) => instructionFlags.test(feature) && !features.includes(feature));
+}
+
+/**
+ * Returns the reason why `here` cannot thaw a job that was frozen at `there`, or undefined if it can. `isHome`: the job comes home, which it may do from an
+ * agent of another version too; otherwise an update would leave it abroad.
+ */
+export function mismatch(here: Versions, there: Versions, isHome = false): string | undefined {
   if (here.kernel !== there.kernel) return `kernel ${here.kernel} here, ${there.kernel} there`;
   if (here.criu !== there.criu) return here.criu === '' ? 'no criu here' : `criu ${here.criu} here, ${there.criu === '' ? 'none' : there.criu} there`;
-  const own = new Set(here.features);
-  const missing = there.features.filter((feature) => !own.has(feature) && !noInstructions.has(feature));
+  const missing = lacking(here.features, there.features);
   if (missing.length > 0) return `the processor here lacks ${missing.slice(0, 5).join(', ')}${missing.length > 5 ? ` and ${missing.length - 5} more` : ''}`;
-  if (here.agent !== there.agent) return `farm-agent ${here.agent} here, ${there.agent} there`;
+  if (here.agent !== there.agent && !isHome) return `farm-agent ${here.agent} here, ${there.agent} there`;
   return undefined;
 }
+
+/** Instructions beyond the first x86-64 that glibc chooses by itself, by its names for them: the manual of glibc, "Hardware Capability Tunables". */
+const glibcChooses = 'SSSE3 SSE4_1 SSE4_2 POPCNT AVX AVX2 FMA FMA4 BMI1 BMI2 LZCNT MOVBE RTM XSAVE XSAVEC AVX512F AVX512CD AVX512BW AVX512DQ AVX512VL';
+
+/** The value of GLIBC_TUNABLES under which the C library uses only the instructions of every x86-64: for mosrun --portable. */
+export const portableTunables: string = `glibc.cpu.hwcaps=${glibcChooses.replace(/(\w+) ?/g, '-$1,')}-AVX_Fast_Unaligned_Load`;
 
 /** Returns the versions of this machine. `criu`: the words of `criu --version`. */
 export async function ownVersions(agent: string, criu: string, image: string): Promise<Versions> {

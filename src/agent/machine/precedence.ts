@@ -13,6 +13,9 @@ export const equal = 0;
  */
 export const hurried = -15;
 
+/** Nice value of a guest while somebody sits at its node: beside one busy session it gets a seventieth of the processor. */
+export const last = 19;
+
 /**
  * Puts the agent before the jobs: gives this process' session the process' own nice value. Throws the error of writing, but not where the kernel has no
  * autogroups.

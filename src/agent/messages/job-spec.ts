@@ -58,6 +58,10 @@ export interface JobSpec {
   readonly life?: number;
   /** The job's first id, if it has been restored for another home: its checkpoints are kept under this id. */
   readonly origin?: JobId;
+  /** The job was a plain process, which is its deputy now. Its streams carry the frames of adoption/frames-script.ts. */
+  readonly adopted?: true;
+  /** mosrun --portable: the job's programs use only the instructions of every x86-64. */
+  readonly portable?: true;
 }
 
 /** Most characters of a text and most items of a list: the header of a stream has at most 1 MiB. */
@@ -97,6 +101,8 @@ export function readSpec(value: unknown): JobSpec {
     image: text(from, 'image', imageMax),
     ...(life === undefined ? {} : { life }),
     ...(origin === undefined ? {} : { origin }),
+    ...(from.get('adopted') === true ? { adopted: true } : {}),
+    ...(from.get('portable') === true ? { portable: true } : {}),
   };
   if (spec.args.length === 0) throw malformed('args', 'no program');
   if (!spec.id.startsWith(`${spec.home}-${spec.deputy}-`)) throw malformed('id', 'not of this home and deputy');

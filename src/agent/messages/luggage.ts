@@ -37,6 +37,8 @@ export interface Luggage {
   readonly recalled: boolean;
   /** Milliseconds since the job's last checkpoint, or since the job began. */
   readonly checkpointed?: number | undefined;
+  /** The features of the processor that the job's programs may have seen; absent: those of the node where it runs. */
+  readonly features?: readonly string[] | undefined;
 }
 
 /** Most nodes that are remembered: enough for five minutes of moves every few seconds. Older moves say nothing. */
@@ -76,6 +78,7 @@ export function readLuggage(value: unknown): Luggage {
     wishes: readWishes(from.get('wishes')),
     recalled: flag(from, 'recalled'),
     checkpointed: perhaps(from, 'checkpointed', amount),
+    features: perhaps(from, 'features', (all, name) => texts(all, name, featuresMax, versionMax)),
   };
 }
 

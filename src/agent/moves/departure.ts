@@ -5,7 +5,7 @@ import { FarmError, sentence } from '../../base/errors.ts';
 import { notWeighed } from '../../cluster/balancing/deflating.ts';
 import type { MoveId } from '../../cluster/balancing/handshake.ts';
 import { anotherRound } from '../../cluster/balancing/precopy.ts';
-import { type Hosted, luggageOf } from '../job/hosted.ts';
+import { type Hosted, hasOutgrownOffer, luggageOf } from '../job/hosted.ts';
 import type { FrozenJob, Round, TakePages } from '../job/types.ts';
 import type { Link } from '../link/link.ts';
 import { type ImagesHead, type MoveHeader, movePurpose, type PagesHeader, pagesPurpose, readProgress } from '../messages/moves.ts';
@@ -149,6 +149,7 @@ export function depart(options: DepartureOptions): Departure {
       }),
     );
     passed('dump');
+    if (hasOutgrownOffer(hosted)) throw new FarmError('job.immovable', 'it has just started a program, which may use all instructions of this processor');
     await fault('detach', id);
     goOn();
     detached = true;

@@ -6,9 +6,9 @@ import type { UnderWay } from '../../cluster/balancing/balance.ts';
 import { advance, busyWith, type MoveEffect, type MoveEvent, type MoveId, type MoveMessage, noMoves } from '../../cluster/balancing/handshake.ts';
 import type { Offered, RefusalReason } from '../../cluster/balancing/job-admission.ts';
 import type { JobId } from '../../cluster/job-id.ts';
-import { type HostedJobs, hostedFrom, stayed, writeDown } from '../job/hosted.ts';
+import { type HostedJobs, hostedFrom, neededFeatures, stayed, writeDown } from '../job/hosted.ts';
 import type { Attach, Attached, JobEngine, RunningJob } from '../job/types.ts';
-import { mismatch } from '../job/versions.ts';
+import { lacking, mismatch } from '../job/versions.ts';
 import { answer, ask, type Link } from '../link/link.ts';
 import type { Luggage, Versions } from '../messages/luggage.ts';
 import { moveCall } from '../messages/moves.ts';
@@ -93,7 +93,8 @@ export function openDriver(options: DriverOptions): Driver {
     if (unanswered.has(key)) return;
     unanswered.add(key);
     const detail = message.kind === 'refuse' ? reasons.get(to) : undefined;
-    const versions = message.kind === 'offer' ? options.versions : undefined;
+    const features = message.kind === 'offer' ? jobs.get(message.offered.job.id)?.offeredFeatures : undefined;
+    const versions = message.kind === 'offer' ? { ...options.versions, features: features ?? options.versions.features } : undefined;
     const before = message.kind === 'yours' ? departures.get(to)?.give() : undefined;
     Promise.resolve(before)
       .then(() => ask(link, to, moveCall, { message, versions, detail }))
@@ -184,6 +185,7 @@ export function openDriver(options: DriverOptions): Driver {
   function take(job: RunningJob, attached: Attached, luggage: Luggage): void {
     const { id } = job.spec;
     const hosted = hostedFrom(job, attached, luggage, now());
+    if (luggage.features !== undefined && lacking(luggage.features, options.versions.features).length > 0) hosted.fewerFeatures = luggage.features;
     jobs.set(id, hosted);
     writeDown(hosted, now());
     void job.ended.then(() => {
@@ -218,7 +220,7 @@ export function openDriver(options: DriverOptions): Driver {
   answer(link, moveCall, (from, { message, versions, detail }) => {
     if (message.kind === 'refuse') reasons.set(from, detail ?? refusalText(from, message.why));
     const verdict = (offered: Offered): RefusalReason | undefined => {
-      const why = versions === undefined ? 'no word of what the source is' : mismatch(options.versions, versions);
+      const why = versions === undefined ? 'no word of what the source is' : mismatch(options.versions, versions, offered.job.home === self);
       reasons.delete(from);
       if (why === undefined) return options.verdict(from, offered);
       reasons.set(from, `node ${self} cannot take it: ${why}`);
@@ -248,6 +250,7 @@ export function openDriver(options: DriverOptions): Driver {
       const hosted = jobs.get(offered.job.id);
       if (hosted === undefined || hosted.goingTo !== undefined || hosted.checkpoint.isBusy || busyWith(moves, to) || to === self) return false;
       hosted.goingTo = to;
+      hosted.offeredFeatures = neededFeatures(hosted, options.versions.features);
       log('info', 'move.offered', { job: offered.job.id, to, reason: offered.reason });
       apply({ kind: 'offer', to, offered });
       options.onChange(offered.job.id);

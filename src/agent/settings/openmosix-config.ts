@@ -6,6 +6,23 @@ import { nodeIdMax } from '../../cluster/map/map.ts';
 import { mfsCacheSecondsMax } from '../mfs/mount-options.ts';
 import type { Configured } from './kept-state.ts';
 
+const adoptings = ['off', 'users', 'all'] as const;
+/** The plain processes that the balancer may adopt: none, those of people's sessions, or also those that services start. */
+export type Adopting = (typeof adoptings)[number];
+
+/** The rule by which guests leave when somebody sits down. */
+export interface PeopleFirst {
+  /** The time of day at which the rule holds, in minutes after midnight; undefined: always. */
+  readonly hours: { readonly from: number; readonly to: number } | undefined;
+  /** Time without a key or a move of the mouse after which the person counts as gone, in milliseconds. */
+  readonly awayAfter: number;
+}
+
+/** Form of PEOPLEFIRST's hours: 07:30-16:00. */
+export const hoursForm: RegExp = /^([01]\d|2[0-3]):([0-5]\d)-([01]\d|2[0-3]):([0-5]\d)$/;
+export const awayMinutesMax = 1440;
+const awayMinutesDefault = 5;
+
 export interface NodeConfig {
   /** MYOMID: the id that this machine has in the map. */
   readonly id: number | undefined;
@@ -15,6 +32,10 @@ export interface NodeConfig {
   readonly mfsCache: number;
   /** HOMELOST: what this node does with jobs whose home is lost and that have checkpoints. */
   readonly homeLost: 'kill' | 'restart';
+  /** ADOPT. */
+  readonly adopt: Adopting;
+  /** PEOPLEFIRST and AWAYAFTER; undefined if guests stay when somebody sits down. */
+  readonly peopleFirst: PeopleFirst | undefined;
 }
 
 /** Reads the settings. Throws `FarmError` `config.invalid`. */
@@ -27,8 +48,27 @@ export function readNodeConfig(config: ReadonlyMap<string, string>): NodeConfig 
     id: number(config, 'MYOMID', nodeIdMax),
     mfsCache: number(config, 'MFSCACHE', mfsCacheSecondsMax) ?? 0,
     homeLost: says('HOMELOST', 'restart') ? 'restart' : 'kill',
+    adopt: adopting(config.get('ADOPT') ?? ''),
+    peopleFirst: peopleFirst(config),
     configured: { flags, gateways, speed: speed === undefined ? undefined : { value: speed, hardware: '', set: true } },
   };
+}
+
+function adopting(text: string): Adopting {
+  const found = text === '' ? 'off' : adoptings.find((word) => word === text.toLowerCase());
+  if (found !== undefined) return found;
+  throw new FarmError('config.invalid', `openmosix.config: ADOPT is "${text}"`, 'give users, all or off');
+}
+
+function peopleFirst(config: ReadonlyMap<string, string>): PeopleFirst | undefined {
+  const text = config.get('PEOPLEFIRST')?.toLowerCase() ?? '';
+  const awayAfter = (number(config, 'AWAYAFTER', awayMinutesMax) ?? awayMinutesDefault) * 60_000;
+  if (text === '' || text === 'no') return undefined;
+  if (text === 'yes') return { hours: undefined, awayAfter };
+  const match = hoursForm.exec(text);
+  if (match === null) throw new FarmError('config.invalid', `openmosix.config: PEOPLEFIRST is "${text}"`, 'give yes, no, or hours such as 07:30-16:00');
+  const minutes = (at: number): number => Number(match[at]) * 60 + Number(match[at + 1]);
+  return { hours: { from: minutes(1), to: minutes(3) }, awayAfter };
 }
 
 function number(config: ReadonlyMap<string, string>, name: string, most: number): number | undefined {

@@ -43,6 +43,7 @@ export function readJob(value: unknown): HpcJob {
     ...{ cpu: amount(from, 'cpu'), memory: amount(from, 'memory'), used: amount(from, 'used') },
     obstacles: list(from, 'obstacles', sentencesMax, readObstacle),
     ...{ holds: sentences(from, 'holds'), thinks: text(from, 'thinks', sentenceMax), asked: text(from, 'asked', sentenceMax), saved: sentences(from, 'saved') },
+    ...(from.get('isPlain') === true ? { isPlain: true } : {}),
   };
 }
 

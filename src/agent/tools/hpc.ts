@@ -103,6 +103,16 @@ export function homeJobs(hpc: Hpc): readonly HpcJob[] {
   return whole(hpc, 'info/jobs', (text) => readLines(text, readJob));
 }
 
+/** Returns one job of this node, or a plain process that may become one; undefined if /hpc has neither with this pid. */
+export function jobOrProcess(hpc: Hpc, pid: number): HpcJob | undefined {
+  try {
+    return whole(hpc, `jobs/${pid}/info`, (text) => readJson(text, readJob));
+  } catch (error) {
+    if (error instanceof FarmError && ['ENOENT', 'ESTALE'].includes(systemCode(error.cause) ?? '')) return undefined;
+    throw error;
+  }
+}
+
 function readLines<Item>(text: string, read: (value: unknown) => Item): readonly Item[] {
   return text === '' ? [] : text.split('\n').map((line) => readJson(line, read));
 }

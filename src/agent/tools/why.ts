@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
 import type { AdminFlags } from '../hpc/source.ts';
-import { allNodes, selfNode } from './hpc.ts';
+import { allNodes, jobOrProcess, selfNode } from './hpc.ts';
 import { begunJob, jobCgroup } from './job-of-process.ts';
 import { done, misuse, no, type Tool } from './tool.ts';
 
@@ -17,15 +17,17 @@ export const why: Tool = async (args, world) => {
   const self = selfNode(hpc);
   const nodes = new Map(allNodes(hpc).map((node) => [node.id, node]));
   const name = (id: number): string => nodes.get(id)?.name ?? 'unknown';
-  const job = await begunJob(pid, self.id, world);
+  const guest = jobCgroup(pid, world);
+  const job = (await begunJob(pid, self.id, world)) ?? (guest === undefined ? jobOrProcess(hpc, Number(pid)) : undefined);
   if (job === undefined) {
-    const guest = jobCgroup(pid, world);
     if (guest !== undefined) {
       out(`process ${pid} belongs to job ${guest.deputy} of node ${guest.home} (${name(guest.home)})\n  there: why ${guest.deputy}\n`);
       return no;
     }
     if (!existsSync(`/proc/${pid}`)) throw new FarmError('process.unknown', `there is no process ${pid}`, 'mps ax lists them');
-    out(`process ${pid} is no job: it was not started with mosrun, so it stays on this node\n  start it with: mosrun COMMAND\n`);
+    out(
+      `process ${pid} is no job: it was not started with mosrun, so it stays on this node\n  start it with: mosrun COMMAND\n  or let all programs move: openmosix: { adopt: users } in farm.yaml\n`,
+    );
     return no;
   }
   out(
@@ -40,7 +42,8 @@ export const why: Tool = async (args, world) => {
 export function explained(job: HpcJob, flags: AdminFlags | undefined, name: (id: number) => string): readonly string[] {
   const { pid, command, node, atHome, moves, goingTo, obstacles, locked, holds, thinks, asked, saved } = job;
   const where = atHome ? 'at home' : `on node ${node} (${name(node)})`;
-  const lines = [`job ${pid} (${command}) runs ${where}, ${moves === 0 ? 'where it began' : moves === 1 ? 'after 1 move' : `after ${moves} moves`}`];
+  const history = moves === 0 ? 'where it began' : moves === 1 ? 'after 1 move' : `after ${moves} moves`;
+  const lines = [job.isPlain ? `process ${pid} (${command}) runs here; it is adopted when it is to move` : `job ${pid} (${command}) runs ${where}, ${history}`];
   if (goingTo !== undefined) lines.push(`it is on its way to node ${goingTo} (${name(goingTo)})`);
   for (const { message, remedy } of obstacles) lines.push(`it cannot move: ${message}`, `  ${remedy}`);
   if (locked) lines.push('it is locked: the balancer leaves it where it is', `  echo 0 > /hpc/jobs/${pid}/lock`);
@@ -48,7 +51,7 @@ export function explained(job: HpcJob, flags: AdminFlags | undefined, name: (id:
   if (flags?.stay && atHome) lines.push('this node has stay set: no job leaves it by itself', '  mosctl nostay');
   else if (flags?.stay) lines.push(`node ${node} (${name(node)}) has stay set: no job leaves it by itself`, '  there: mosctl nostay');
   else if (flags?.lstay && atHome) lines.push('this node has lstay set: its own jobs do not leave it by themselves', '  mosctl nolstay');
-  if (asked.startsWith('failed')) lines.push(`the last request came to nothing${asked.slice('failed'.length)}`);
+  if (asked.startsWith('failed') && !job.isPlain) lines.push(`the last request came to nothing${asked.slice('failed'.length)}`);
   if (lines.length === 1) lines.push('nothing holds it');
   lines.push(...saved);
   if (thinks !== '') lines.push(`the balancer of node ${node}: ${thinks}`);

@@ -4,7 +4,7 @@
 
 import type { AdminFlags } from '../entry.ts';
 import { type Demand, type Machine, marginal, plus, released, type Scale, scaleOf } from './cost.ts';
-import type { Job } from './job.ts';
+import { type Job, residencyOf } from './job.ts';
 import { type MoveRates, moveTime } from './move-time.ts';
 import { machineOf, type NodeView, viewAgeMax } from './node-view.ts';
 
@@ -46,10 +46,6 @@ export type Decision =
 
 /** Factor by which a job counts more on the node that it would go to, so that jobs do not go back and forth (Kerrighed's 1.30). */
 export const stability = 1.3;
-/** Time that a job stays where it has come to, in milliseconds; doubled with each move. */
-const residency = 3000;
-/** Longest time that a job stays, in milliseconds: a job that has moved often gains little by one more move. */
-const residencyMax = 60_000;
 /** Time that a job does not go back to a node that it has left, in milliseconds. */
 const returnAfter = 300_000;
 /** Memory pressure, in percent of time, at which paging has begun although the numbers say that there is memory. */
@@ -119,7 +115,7 @@ function open(job: Job, { view: { id, flags } }: Target): boolean {
 /** Returns false if the job has to stay because it has come only lately, or because of the flag lstay. */
 function mayMove(job: Job, own: Own, now: number): boolean {
   if (own.flags.lstay && job.home === own.id) return false;
-  return now - job.since >= Math.min(residencyMax, residency * 2 ** Math.min(job.moves, 10));
+  return now - job.since >= residencyOf(job.moves);
 }
 
 function comesBack(job: Job, to: number, now: number): boolean {

@@ -47,3 +47,13 @@ export const decayKeeps = { none: 1000, slow: 975, fast: 926 } as const;
 export function decayed(old: number, sample: number, keep: number): number {
   return (keep * old + (1000 - keep) * sample) / 1000;
 }
+
+/** Time that a job stays where it has come to, in milliseconds; doubled with each move. */
+const residency = 3000;
+/** Longest time that a job stays, in milliseconds: a job that has moved often gains little by one more move. */
+const residencyMax = 60_000;
+
+/** Returns the milliseconds for which the balancer leaves a job alone after it has come. */
+export function residencyOf(moves: number): number {
+  return Math.min(residencyMax, residency * 2 ** Math.min(moves, 10));
+}

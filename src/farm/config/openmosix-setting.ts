@@ -1,5 +1,6 @@
 // The setting `openmosix:` of farm.yaml, and the lines of openmosix.config that nodes get for it.
 import * as z from 'zod';
+import { awayMinutesMax, hoursForm } from '../../agent/settings/openmosix-config.ts';
 
 /** The schema of `openmosix:`. Each value is inherited separately. */
 export const openmosixShape = z.strictObject({
@@ -17,6 +18,15 @@ export const openmosixShape = z.strictObject({
   gateways: z.int().min(0).max(2).optional(),
   discover: z.boolean().optional(),
   home_lost: z.enum(['kill', 'restart']).optional(),
+  adopt: z.enum(['users', 'all', 'off']).optional(),
+  /** Whether guests leave when somebody sits down, or the hours in which they do. */
+  people_first: z
+    .custom<boolean | string>((value) => typeof value === 'boolean' || (typeof value === 'string' && hoursForm.test(value)), {
+      message: 'write true, false, or hours such as 07:30-16:00',
+    })
+    .optional(),
+  /** Minutes without a key or a move of the mouse after which a person counts as gone. */
+  away_after: z.int().min(1).max(awayMinutesMax).optional(),
 });
 
 export type OpenmosixSetting = Readonly<z.output<typeof openmosixShape>>;
@@ -38,6 +48,9 @@ export function openmosixLines({
   gateways,
   discover,
   home_lost: homeLost,
+  adopt,
+  people_first: peopleFirst,
+  away_after: awayAfter,
 }: OpenmosixSetting): readonly { readonly key: string; readonly value: string }[] {
   const line = (key: string, value: string | number | undefined) => (value === undefined ? [] : [{ key, value: String(value) }]);
   return [
@@ -49,5 +62,8 @@ export function openmosixLines({
     ...line('MOSGATES', gateways),
     ...line('AUTODISC', discover === undefined ? undefined : Number(discover)),
     ...line('HOMELOST', homeLost),
+    ...line('ADOPT', adopt),
+    ...line('PEOPLEFIRST', typeof peopleFirst === 'boolean' ? yesNo(peopleFirst) : peopleFirst),
+    ...line('AWAYAFTER', awayAfter),
   ];
 }

@@ -148,6 +148,8 @@ profiles:
   default:
     # Built by: farm image build
     image: debian-13
+    # Programs that compute spread over the nodes by themselves, and leave a PC at which somebody sits down.
+    openmosix: { adopt: users, people_first: true }
     # kernel_args: [quiet]
     # Root logged in on every node's console, for labs.
     # console_login: true

@@ -41,6 +41,8 @@ function doubler(life: number): RunningJob & { readonly exit: () => void; readon
     ...{ spec: jobSpec(home, 100, { life }), pid: 1, input, output, errors: undefined, ended, exit, signals },
     signal: (name) => Promise.resolve(void signals.push(name)),
     resize: () => Promise.resolve(),
+    giveWay() {},
+    hasNewCode: () => false,
     usage: () => Promise.resolve({ cpuTime: 0, waited: 0, memory: 0, processes: 1 }),
     obstacles: () => Promise.resolve([]),
     ...{ copy: unused, freeze: unused, checkpoint: unused, notes: memoryNotes(), letBe: () => ({ output: Buffer.alloc(0), errors: Buffer.alloc(0) }) },

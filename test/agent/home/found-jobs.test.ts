@@ -1,7 +1,7 @@
 // Tests what becomes of the jobs that the previous agent of a node left behind, and which nodes are asked about them.
 import { describe, expect, test } from 'vitest';
-import type { Adopted } from '../../../src/agent/criu/adoption.ts';
-import { takeAdopted } from '../../../src/agent/home/found-jobs.ts';
+import type { Found } from '../../../src/agent/criu/taking-over.ts';
+import { takeFound } from '../../../src/agent/home/found-jobs.ts';
 import type { RunningJob } from '../../../src/agent/job/types.ts';
 import { settle } from '../../support/virtual-timers.ts';
 
@@ -32,8 +32,8 @@ function givenJob(answers: Readonly<Record<string, readonly Answers[]>>) {
       return answer === undefined ? Promise.reject(new Error('nobody answers')) : Promise.resolve(answer);
     },
   };
-  const found: readonly Adopted[] = [{ kind: 'given', to: target, job, frozen }];
-  const adopted = takeAdopted(found, {
+  const found: readonly Found[] = [{ kind: 'given', to: target, job, frozen }];
+  const adopted = takeFound(found, {
     ...{ self, link: link as never, runs: () => void happened.push('runs'), after: (_ms: number, act: () => void) => void later.push(act), log: () => {} },
   });
   return { happened, later, adopted };
@@ -81,7 +81,7 @@ test('a job that ends before its deputy is back can still be taken, with its sta
   const never = () => {
     throw new Error('not for a job that was not given away');
   };
-  const adopted = await takeAdopted([{ kind: 'running', job }], { self, link: {} as never, runs: never, after: never, log: () => {} });
+  const adopted = await takeFound([{ kind: 'running', job }], { self, link: {} as never, runs: never, after: never, log: () => {} });
   await settle();
   expect(adopted.holds(id)).toBe('runs');
   expect(await adopted.take(id)?.ended).toMatchObject({ status: 7 });
@@ -92,9 +92,9 @@ test('a job whose record cannot be read stands for everybody who asks, and runs 
   const happened: string[] = [];
   const later: (() => void)[] = [];
   const job = { spec: { id, home: self }, ended: new Promise(() => {}) } as unknown as RunningJob;
-  const unreadable: Adopted = { kind: 'unreadable', id, again: () => Promise.resolve(tries.shift()) };
-  const tries: Adopted[] = [unreadable, { kind: 'running', job }];
-  const adopted = await takeAdopted([unreadable], {
+  const unreadable: Found = { kind: 'unreadable', id, again: () => Promise.resolve(tries.shift()) };
+  const tries: Found[] = [unreadable, { kind: 'running', job }];
+  const adopted = await takeFound([unreadable], {
     ...{ self, link: {} as never, runs: () => void happened.push('runs'), after: (_ms: number, act: () => void) => void later.push(act), log: () => {} },
   });
   for (const expected of [[], ['runs']]) {

@@ -11,9 +11,14 @@ describe('a job that another node has frozen', () => {
     ['a job from a processor that can do more cannot be thawed', { features: ['sse', 'sse2', 'avx2'] }, 'the processor here lacks avx2'],
     ['a job from a processor that can do less can be thawed', { features: ['sse'] }, undefined],
     ['a job from a node under a hypervisor can be thawed', { features: ['sse', 'hypervisor'] }, undefined],
+    ['a job from a node with newer microcode can be thawed', { features: ['sse', 'md_clear', 'flush_l1d', 'hwp', 'ept'] }, undefined],
     ['a job from a node with another agent cannot be thawed', { agent: '0.2.0' }, 'farm-agent 0.1.0 here, 0.2.0 there'],
   ])('%s', (_what, there, expected) => {
     expect(mismatch(versions, { ...versions, ...there })).toBe(expected);
+  });
+
+  test('a job comes home from a node with another agent', () => {
+    expect(mismatch(versions, { ...versions, agent: '0.2.0' }, true)).toBeUndefined();
   });
 
   test('the flags of the first processor are read', () => {

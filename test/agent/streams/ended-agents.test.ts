@@ -157,6 +157,8 @@ function world(name: string) {
     const ended = new Promise<Ended>((resolve) => output.on('end', () => resolve({ status: 4, cpuTime: 1 })));
     return {
       ...{ spec, pid: 1, input, output, errors: undefined, ended, notes: jobNotes(directory) },
+      giveWay() {},
+      hasNewCode: () => false,
       ...{ signal: async () => {}, resize: async () => {}, usage: unused, obstacles: async () => [], copy: unused, freeze: unused, checkpoint: unused },
       letBe() {
         input.destroy();

@@ -81,6 +81,8 @@ class FakeJob implements RunningJob {
     this.end({ status, cpuTime: 5 });
   }
 
+  readonly hasNewCode = () => false;
+  readonly giveWay = () => {};
   readonly resize = async () => {};
   readonly usage = async () => ({ cpuTime: 0, waited: 0, memory: 0, processes: 1 });
   readonly obstacles = async () => [];

@@ -48,10 +48,14 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
       expect(jobs()).toMatchObject({ jobs: [], left: [] });
     }, 1200_000);
 
-    it('goes back when it is told to, and can be ended from the server', async () => {
-      await n1(`mosrun -A 30 -h sh -c "read a; echo \\$a; read b; echo \\$b; sleep 1000" < /etc/services > /run/read & echo begun`);
+    it('goes back when it is told to, although a file of it has grown since, and can be ended from the server', async () => {
+      await n1(
+        `mosrun -A 30 -h sh -c "read a; echo \\$a; read b; echo \\$b; while echo more; do sleep 0.2; done > /run/grows" < /etc/services > /run/read & echo begun`,
+      );
       const job = await eventually(() => jobs().jobs.find(({ state, home }) => state === 'running' && home === 1), 60, 'a job runs');
+      await n1('until [ -s /run/grows ]; do sleep 1; done');
       farm(nodes().directory, 'job', 'checkpoint', job.id);
+      await n1('size=$(wc -c < /run/grows); until [ $(wc -c < /run/grows) -gt $size ]; do sleep 1; done');
       expect(farm(nodes().directory, 'job', 'restart', job.id, '--node', 'n3')).toBe(`job ${job.id} is made again on n3\n`);
       await eventually(() => jobs().jobs.find(({ id, node, state }) => id === job.id && node === 3 && state === 'running'), 60, 'it runs on n3');
       farm(nodes().directory, 'job', 'kill', job.id, '--signal', 'KILL');

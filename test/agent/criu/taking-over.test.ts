@@ -4,8 +4,8 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { adoptJobs } from '../../../src/agent/criu/adoption.ts';
 import type { Places } from '../../../src/agent/criu/body.ts';
+import { takeOverJobs } from '../../../src/agent/criu/taking-over.ts';
 
 const id = '1-100-77';
 let top: string;
@@ -34,7 +34,7 @@ afterEach(() => {
 const never = (): never => {
   throw new Error('the job cannot be taken over');
 };
-const adopt = () => adoptJobs(places, never, (level, event, fields) => void events.push([level, event, fields?.['job']]));
+const adopt = () => takeOverJobs(places, never, (level, event, fields) => void events.push([level, event, fields?.['job']]));
 
 describe('a job whose record', () => {
   test.each([

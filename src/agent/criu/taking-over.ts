@@ -17,11 +17,11 @@ import type { Job } from './running.ts';
  * A job as it was when the previous agent ended. The protocol of moves decides whether a job that was given away, or has only arrived, runs on this node.
  * `unreadable`: the record of the job cannot be read, so nothing of the job is touched; `again` tries once more.
  */
-export type Adopted =
+export type Found =
   | { readonly kind: 'running'; readonly job: RunningJob }
   | { readonly kind: 'given'; readonly to: number; readonly job: RunningJob; readonly frozen: FrozenJob }
   | { readonly kind: 'arrived'; readonly spec: JobSpec; readonly arriving: ArrivingJob }
-  | { readonly kind: 'unreadable'; readonly id: JobId; readonly again: () => Promise<Adopted | undefined> };
+  | { readonly kind: 'unreadable'; readonly id: JobId; readonly again: () => Promise<Found | undefined> };
 
 /** Time for which a criu may use no processor time before it is killed, in milliseconds. The job may be lost by that, but it would never go on otherwise. */
 const criuPatience = 60_000;
@@ -30,17 +30,17 @@ const criuPatience = 60_000;
 type Run = (body: Body, sides: Sides) => Job;
 
 /** Finds all jobs of the previous agent; called once, before any job is started. Jobs that were not completely here are removed. */
-export async function adoptJobs(places: Places, run: Run, log: Log): Promise<readonly Adopted[]> {
-  const found: Adopted[] = [];
+export async function takeOverJobs(places: Places, run: Run, log: Log): Promise<readonly Found[]> {
+  const found: Found[] = [];
   for (const id of (await readdir(places.jobs)).filter(isJobId)) {
-    const one = await adoptJob(id, places, run, log);
+    const one = await takeOverJob(id, places, run, log);
     if (one !== undefined) found.push(one);
   }
   return found;
 }
 
 /** Returns undefined for a job that was not completely here or has lost its pipes; everything that is left of such a job is removed. */
-async function adoptJob(id: JobId, places: Places, run: Run, log: Log): Promise<Adopted | undefined> {
+async function takeOverJob(id: JobId, places: Places, run: Run, log: Log): Promise<Found | undefined> {
   const directory = join(places.jobs, id);
   let record: JobRecord | undefined;
   let isWhole: boolean;
@@ -50,7 +50,7 @@ async function adoptJob(id: JobId, places: Places, run: Run, log: Log): Promise<
   } catch (error) {
     // Only a missing record shows that there is no job: after any other error the job may run.
     log('error', 'job.unreadable', { job: id, reason: sentence(error) });
-    return { kind: 'unreadable', id, again: () => adoptJob(id, places, run, log) };
+    return { kind: 'unreadable', id, again: () => takeOverJob(id, places, run, log) };
   }
   if (record === undefined || !isWhole) {
     log('warn', 'job.lost', { job: id, reason: record === undefined ? 'it was not here yet' : 'its pipes are gone' });
@@ -65,9 +65,9 @@ async function adoptJob(id: JobId, places: Places, run: Run, log: Log): Promise<
   log('info', 'job.adopted', { job: id, stage });
   if (stage === 'arrived') return { kind: 'arrived', spec, arriving: await Arrival.found(places, body, sides, run) };
   const job = run(body, sides);
-  if (to !== undefined) return { kind: 'given', to, job, frozen: await job.adoptFrozen() };
+  if (to !== undefined) return { kind: 'given', to, job, frozen: await job.takeOverFrozen() };
   // No other node was told that it may run this job, so the job runs on here.
-  if (stage === 'frozen') await (await job.adoptFrozen()).thaw();
+  if (stage === 'frozen') await (await job.takeOverFrozen()).thaw();
   else await job.ensureRunning();
   return { kind: 'running', job };
 }

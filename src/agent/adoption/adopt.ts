@@ -1,0 +1,180 @@
+// Makes a job of a plain process: criu copies the program into namespaces of its own, and the old process goes on as its deputy. docs/adoption.md
+// The copy stands frozen until the deputy is in place. Any failure before that leaves the program as it was, also when this agent is killed.
+import { closeSync, constants, existsSync, openSync } from 'node:fs';
+import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { FarmError, sentence, systemCode } from '../../base/errors.ts';
+import { fields, readJson, text } from '../../base/fields.ts';
+import type { Log } from '../../base/log.ts';
+import { run } from '../../base/processes.ts';
+import { isJobId, type JobId } from '../../cluster/job-id.ts';
+import { cgroupOf, dumperOf, type Ends, holders, type Place, type Places, systemPath } from '../criu/body.ts';
+import { Cgroup } from '../criu/cgroup.ts';
+import { commonOptions } from '../criu/criu.ts';
+import { criuError } from '../criu/criu-words.ts';
+import type { JobEngineService } from '../criu/engine.ts';
+import { forgetRecord } from '../criu/job-record.ts';
+import { launch } from '../criu/launch.ts';
+import { forgetSession, mendImages, waitsOf } from '../criu/mending.ts';
+import { checkSameFiles } from '../criu/same-files.ts';
+import { deputyOf } from '../home/specification.ts';
+import type { RunningJob } from '../job/types.ts';
+import type { JobSpec } from '../messages/job-spec.ts';
+import { type Channel, channelWord } from './channels.ts';
+import { deputyScript } from './deputy-script.ts';
+import { cgroupsTop, holdTree, releaseTree } from './holding.ts';
+import { injectScript } from './inject-script.ts';
+import { relayScript, standingScript } from './relay-script.ts';
+import { checkTree, survey } from './survey.ts';
+
+export interface AdoptOptions {
+  readonly engine: Pick<JobEngineService, 'make' | 'places'>;
+  /** The directory in which the deputies of adopted programs have their FIFOs. Only root may write it. */
+  readonly deputies: string;
+  readonly log: Log;
+}
+
+/** Files in the directory of a job that is being made: where its program came from, and that the deputy is in place. */
+const [originName, doneName] = ['origin.json', 'adopted'];
+/** Time for which criu or the injection of a killed agent may use no processor time before the next agent ends them, in milliseconds. */
+const helperPatience = 60_000;
+
+/**
+ * Adopts the process `spec.deputy`, which has begun at `start`, with its descendants; the job runs when this settles. `copied` is called before the process
+ * becomes the deputy. Throws `FarmError` `process.immovable`, `job.immovable`, `job.unrestorable`, and the program runs on as it was.
+ */
+export async function adopt(spec: JobSpec, start: number, copied: () => void, options: AdoptOptions): Promise<RunningJob> {
+  const { places } = options.engine;
+  const pid = spec.deputy;
+  const origin = join(cgroupsTop(), checkTree(pid, start)[0].cgroup);
+  const held = heldIn(origin, spec.id);
+  let channels: readonly Channel[] = [];
+
+  const copy = async (place: Place, ends: Ends): Promise<number> => {
+    await makeDeputyFiles(options.deputies, spec);
+    await writeFile(join(place.directory, `${originName}.new`), JSON.stringify({ origin }));
+    await rename(join(place.directory, `${originName}.new`), join(place.directory, originName));
+    await holdTree(pid, held);
+    channels = await survey(checkTree(pid, start, held));
+    const images = join(place.directory, 'images');
+    await dump(spec, held, images, channels, helpersOf(places, spec.id));
+    const first = await restore(places, spec, place, ends, images, channels);
+    await rm(images, { recursive: true });
+    return first;
+  };
+  const replace = async ({ directory, cgroup }: Place): Promise<void> => {
+    copied();
+    const deputy = ['/usr/bin/perl', scriptIn(options.deputies), options.deputies, ...channels.map(channelWord)];
+    const words = ['-e', injectScript, '--', String(pid), origin, join(directory, doneName), channels.map(({ fd }) => fd).join(','), ...deputy];
+    await apart(helpersOf(places, spec.id), 'perl', words).catch((error: unknown) => {
+      throw new FarmError('process.immovable', `no deputy can take its place: ${sentence(error).split('\n').at(-1)?.trim()}`, 'say it again', error);
+    });
+    await cgroup.thaw().catch((error: unknown) => options.log('error', 'adoption.stuck', { job: spec.id, reason: sentence(error) }));
+  };
+
+  let isAdopted = false;
+  try {
+    const job = await options.engine.make(spec, copy, replace);
+    isAdopted = true;
+    return job;
+  } finally {
+    await finish(spec.id, origin, isAdopted, options);
+  }
+}
+
+const heldIn = (origin: string, id: JobId): Cgroup => new Cgroup(join(origin, `farm-adopted-${id}`));
+const helpersOf = (places: Places, id: JobId): Cgroup => dumperOf({ cgroup: cgroupOf(places, id), spec: { id } });
+const scriptIn = (deputies: string): string => join(deputies, '..', 'deputy.pl');
+
+/** Runs a program in a cgroup that outlives the agent: a process that criu or the injection has half changed would be lost with them. */
+async function apart(group: Cgroup, program: string, args: readonly string[]): Promise<void> {
+  await group.make();
+  await run('sh', ['-c', /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"', group.path, program, ...args], { env: { PATH: systemPath } });
+}
+
+/** Makes all files that the deputy needs, so that nothing can fail once it has taken the program's place. */
+async function makeDeputyFiles(deputies: string, { deputy, uid, gid, id }: JobSpec): Promise<void> {
+  await writeFile(`${scriptIn(deputies)}.${id}`, deputyScript, { mode: 0o644 });
+  await rename(`${scriptIn(deputies)}.${id}`, scriptIn(deputies));
+  const directory = join(deputies, `new.${deputy}`);
+  await rm(directory, { recursive: true, force: true });
+  await mkdir(directory, { mode: 0o711 });
+  await run('sh', ['-c', /* sh */ 'mkfifo -m 600 in out err ctl ret && chown "$0" in out err ctl ret', `${uid}:${gid}`], { cwd: directory });
+}
+
+async function dump({ deputy }: JobSpec, held: Cgroup, images: string, channels: readonly Channel[], helpers: Cgroup): Promise<void> {
+  await mkdir(images, { mode: 0o700 });
+  const waits = waitsOf(held.threads(), new Map());
+  const external = [...new Set(channels.flatMap((each) => each.external ?? []))].flatMap((name) => ['--external', name]);
+  const words = ['-t', String(deputy), '-D', images, '-o', 'criu.log', '--shell-job', '--freeze-cgroup', held.path, '--leave-running', ...external];
+  await apart(helpers, 'criu', ['dump', ...commonOptions, ...words]).catch(async (error: unknown) => {
+    throw criuError('job.immovable', 'made', `${await logIn(images)}\n${sentence(error)}`);
+  });
+  await mendImages(images, waits);
+  if (channels.some(({ isTerminal }) => isTerminal)) await forgetSession(images);
+  // criu would give the program a time namespace apart from the job's, and could never save both together. At home the clocks are the same anyway.
+  await rm(join(images, 'timens-0.img'), { force: true });
+  await rm(join(images, 'criu.log'));
+}
+
+/** Starts the job's first process, the relay, which restores the program. Returns the relay's pid; all of the job stands frozen. */
+async function restore(places: Places, spec: JobSpec, place: Place, ends: Ends, images: string, channels: readonly Channel[]): Promise<number> {
+  await writeFile(join(images, 'standing'), standingScript, { mode: 0o700 });
+  const { path } = place.cgroup;
+  const cgroupFiles = [join(path, 'cgroup.procs'), join(path, 'cgroup.freeze'), join(places.cgroups, holders, 'cgroup.procs')];
+  const fds = [openSync(images, 'r'), ...cgroupFiles.map((file) => openSync(file, constants.O_WRONLY))];
+  const criu = [...commonOptions, '-o', 'criu.log', '-d', '--restore-sibling', '--shell-job', '--auto-dedup'];
+  const words = [
+    ...[spec.deputy, spec.uid, spec.gid, channels.length].map(String),
+    ...channels.map((each) => `${channelWord(each)}=${each.inherited}`),
+    ...criu,
+  ];
+  try {
+    const main = /* sh */ 'exec perl -e "$FARM_RELAY" -- "$@"';
+    const first = await launch(places, spec, place, ends, { main, words, environment: { FARM_RELAY: relayScript }, fds });
+    await checkSameFiles(images, place.cgroup.pids());
+    await place.cgroup.take(first);
+    return first;
+  } catch (error) {
+    const log = await logIn(images);
+    throw log.includes('Error') ? criuError('job.unrestorable', 'made', log) : error;
+  } finally {
+    for (const fd of fds) closeSync(fd);
+  }
+}
+
+/** Returns criu's log; an empty text if criu did not get so far. */
+function logIn(images: string): Promise<string> {
+  return readFile(join(images, 'criu.log'), 'utf8').catch((error: unknown) => (systemCode(error) === 'ENOENT' ? '' : Promise.reject(error)));
+}
+
+/** Ends an adoption. Either the program's old descendants go, and the deputy's directory shows; or all of them go on where they were. */
+async function finish(id: JobId, origin: string, isAdopted: boolean, { engine, deputies }: AdoptOptions): Promise<void> {
+  const held = heldIn(origin, id);
+  const made = join(deputies, `new.${deputyOf(id)}`);
+  if (isAdopted) {
+    await held.kill();
+    // An agent that was killed may have got so far.
+    await rename(made, join(deputies, deputyOf(id))).catch((error: unknown) => (systemCode(error) === 'ENOENT' ? undefined : Promise.reject(error)));
+  } else {
+    await releaseTree(held, new Cgroup(origin));
+    await rm(made, { recursive: true, force: true });
+  }
+  await held.remove();
+  await helpersOf(engine.places, id).remove();
+  await rm(join(engine.places.jobs, id, originName), { force: true });
+}
+
+/** Ends the adoptions that the previous agent had begun. Called before the engine looks for that agent's jobs. */
+export async function settleAdoptions(options: AdoptOptions): Promise<void> {
+  const { places } = options.engine;
+  for (const id of (await readdir(places.jobs)).filter((name) => isJobId(name) && existsSync(join(places.jobs, name, originName)))) {
+    const directory = join(places.jobs, id);
+    const origin = readJson(await readFile(join(directory, originName), 'utf8'), (value) => text(fields(value, 'an origin'), 'origin'));
+    if (!(await helpersOf(places, id).whenEmptyOrIdle(helperPatience))) await helpersOf(places, id).kill();
+    const isAdopted = existsSync(join(directory, doneName));
+    if (!isAdopted) await forgetRecord(directory); // the engine removes a copy that has no record
+    await finish(id, origin, isAdopted, options);
+    options.log('info', 'adoption.settled', { job: id, adopted: isAdopted });
+  }
+}

@@ -1,0 +1,200 @@
+// Keeps what this node knows of plain processes: which ones compute, what their users have asked for, and why an adoption has failed.
+// It offers them to the balancer and to /hpc as if they were jobs, and adopts one when it is to move. docs/adoption.md
+import { basename, join } from 'node:path';
+import { FarmError, sentence } from '../../base/errors.ts';
+import type { Job } from '../../cluster/balancing/job.ts';
+import type { JobId } from '../../cluster/job-id.ts';
+import { statOf, textNow } from '../criu/processes.ts';
+import type { Deputies } from '../home/deputies.ts';
+import { mosrunNames } from '../home/mosrun-options.ts';
+import type { HpcJob } from '../hpc/job-files.ts';
+import type { Attached, RunningJob } from '../job/types.ts';
+import type { Obstacle } from '../messages/jobs.ts';
+import { type Luggage, noWishes } from '../messages/luggage.ts';
+import type { Adopting } from '../settings/openmosix-config.ts';
+import { type AdoptOptions, adopt } from './adopt.ts';
+import { type Computing, computed, readCounters } from './computing.ts';
+import { openLocks } from './locks.ts';
+import { type PlainProcess, readPlain, readTree, uidOf } from './plain-process.ts';
+import { memoryOf, originOf, refusalsOf } from './refusals.ts';
+import { checkTree, checkUntouched } from './survey.ts';
+
+/** Pause between two looks at all processes, and time for which a process has to compute, in milliseconds. */
+const [lookEvery, steadyLeast] = [2000, 3000];
+/** Age at which the obstacles of a process that computes are looked at again, in milliseconds. */
+const obstaclesAge = 10_000;
+/** Shortest and longest pause after a failed adoption, in milliseconds. The pause doubles with each failure. */
+const [retryFirst, retryMax] = [30_000, 3_600_000];
+/** Memory that has to be free: the copy, with a part for criu's images, and criu itself. */
+const roomFor = (bytes: number): number => 1.25 * bytes + 32 * 2 ** 20;
+
+export interface AdoptionsOptions extends AdoptOptions {
+  readonly self: number;
+  readonly which: Exclude<Adopting, 'off'>;
+  readonly home: () => Pick<Deputies, 'expect'>;
+  readonly idOf: (process: Pick<PlainProcess, 'pid' | 'start'>) => JobId;
+  /** Hands the new job to the balancer. */
+  readonly take: (job: RunningJob, attached: Attached, luggage: Luggage) => void;
+  /** Returns the bytes of memory that are free. */
+  readonly free: () => number;
+  readonly now: () => number;
+}
+
+export interface Adoptions {
+  /** Looks at the processes if that is due, and returns those that may move as the balancer's rules see jobs. `isBusy`: plain processes use the processors. */
+  candidates(isBusy: boolean): readonly Job[];
+  /** Adopts a process; settles with the job's id when the job is the balancer's. Throws `FarmError`, and remembers the reason. */
+  adopt(pid: number): Promise<JobId>;
+  /** Describes a plain process as /hpc shows a job; undefined if there is none with this pid. */
+  describe(pid: number): Omit<HpcJob, 'thinks'> | undefined;
+  lock(pid: number, locked: boolean): void;
+  /** Settles when no adoption is under way, and begins no more. */
+  close(): Promise<void>;
+}
+
+/** The memory of one process. */
+interface Known {
+  readonly start: number;
+  adopting: Promise<JobId> | undefined;
+  failure: Obstacle | undefined;
+  failures: number;
+  restUntil: number;
+  /** The last look for the balancer. */
+  look: { readonly at: number; readonly isFree: boolean; readonly memory: number } | undefined;
+}
+
+export function startAdoptions(options: AdoptionsOptions): Adoptions {
+  const { self, now, log } = options;
+  const known = new Map<number, Known>();
+  let computing: ReadonlyMap<number, Computing> = new Map();
+  let lookedAt = Number.NEGATIVE_INFINITY;
+  let isClosed = false;
+  const locks = openLocks(join(options.deputies, '..', 'locked'));
+  /** The last adoption. They take turns, because one process may be a descendant of another. */
+  let last: Promise<unknown> = Promise.resolve();
+
+  function knownOf({ pid, start }: Pick<PlainProcess, 'pid' | 'start'>): Known {
+    const old = known.get(pid);
+    if (old?.start === start) return old;
+    for (const [each, one] of known) if (statOf(each)?.start !== one.start) known.delete(each);
+    const fresh = { start, adopting: undefined, failure: undefined, failures: 0, restUntil: 0, look: undefined };
+    known.set(pid, fresh);
+    return fresh;
+  }
+
+  function obstaclesOf(tree: readonly PlainProcess[]): readonly Obstacle[] {
+    const agent = readPlain(process.pid);
+    if (agent === undefined) throw new FarmError('process.unknown', 'the agent cannot read its own process', 'mount /proc');
+    if (process.arch !== 'x64') return [{ code: 'machine', message: `programs are not adopted on ${process.arch}`, remedy: 'start it with mosrun' }];
+    const needed = roomFor(memoryOf(tree));
+    const message = `a copy of it needs ${Math.ceil(needed / 2 ** 20)} MiB for a moment, more than this node has free`;
+    return [...refusalsOf(tree, agent), ...(needed > options.free() ? [{ code: 'memory', message, remedy: 'start it with mosrun' }] : [])];
+  }
+
+  const isMeant = (process: PlainProcess): boolean => options.which === 'all' || originOf(process) === 'session';
+
+  function lookAt(pid: number, one: Known): NonNullable<Known['look']> {
+    if (one.look !== undefined && now() - one.look.at < obstaclesAge) return one.look;
+    const tree = readTree(pid);
+    one.look = { at: now(), memory: memoryOf(tree), isFree: tree[0] !== undefined && isMeant(tree[0]) && obstaclesOf(tree).length === 0 };
+    return one.look;
+  }
+
+  function candidates(isBusy: boolean): readonly Job[] {
+    if (!isBusy && ![...computing.values()].some(({ steady }) => steady > 0)) computing = new Map();
+    else if (now() - lookedAt >= lookEvery) {
+      const before = computing;
+      computing = new Map([...readCounters(before)].map(([pid, counters]) => [pid, computed(before.get(pid), counters, now() - lookedAt)]));
+      lookedAt = now();
+    }
+    return [...computing].flatMap(([pid, { start, steady, cpu, used }]) => {
+      if (steady < steadyLeast) return [];
+      const one = knownOf({ pid, start });
+      const { isFree, memory } = lookAt(pid, one);
+      if (!isFree || (one.adopting === undefined && now() < one.restUntil)) return [];
+      // The first move stands twice, once for the adoption. So half of the processor time counts for whether it pays.
+      const past = { used: used / 2, since: Number.NEGATIVE_INFINITY, moves: 0, left: [], dirtyRate: 0, traffic: { node: self, ratio: 0 } };
+      const cantMove = one.adopting === undefined ? [] : ['it is being adopted'];
+      return [{ id: options.idOf({ pid, start }), home: self, cpu, memory, ...past, locked: locks.has(pid), cantMove, allowed: undefined, recalled: false }];
+    });
+  }
+
+  async function adoptNow(pid: number, one: Known): Promise<JobId> {
+    if (isClosed) throw new FarmError('process.immovable', 'the agent ends', 'say it again in some seconds');
+    const began = now();
+    const [obstacle] = obstaclesOf(readTree(pid));
+    if (obstacle !== undefined) throw new FarmError('process.immovable', obstacle.message, obstacle.remedy);
+    const tree = checkTree(pid, one.start);
+    await checkUntouched(tree);
+    const wishes = { ...noWishes, locked: locks.has(pid) };
+    const expected = await options.home().expect(pid, wishes);
+    const { spec } = expected;
+    const job = await adopt(spec, one.start, expected.enter, options).catch((error: unknown) => {
+      expected.cancel();
+      throw error;
+    });
+    log('info', 'adoption.done', { job: spec.id, user: spec.uid, processes: tree.length, ms: Math.round(now() - began) });
+    const luggage = { moves: 0, used: tree[0].ticks * 10, cpu: Math.max(1, computing.get(pid)?.cpu ?? 0), dirtyRate: 0, left: [], wishes, recalled: false };
+    options.take(job, await expected.attach(job), luggage);
+    computing = new Map([...computing].filter(([each]) => each !== pid));
+    return spec.id;
+  }
+
+  function begin(pid: number): Promise<JobId> {
+    const stat = statOf(pid);
+    if (stat === undefined) return Promise.reject(new FarmError('process.unknown', `there is no process ${pid}`));
+    const one = knownOf(stat);
+    if (one.adopting !== undefined) return one.adopting;
+    one.failure = undefined;
+    one.adopting = last
+      .then(() => adoptNow(pid, one))
+      .catch((error: unknown) => {
+        const remedy = (error instanceof FarmError ? error.hint : undefined) ?? 'see journalctl -u farm-agent';
+        one.failure = { code: 'adoption', message: sentence(error), remedy };
+        one.restUntil = now() + Math.min(retryMax, retryFirst * 2 ** one.failures++);
+        log('info', 'adoption.failed', { pid, reason: one.failure.message });
+        throw error;
+      })
+      .finally(() => {
+        one.adopting = undefined;
+      });
+    last = one.adopting.catch(() => {}); // the caller gets the error
+    return one.adopting;
+  }
+
+  /** Returns the reasons for which the balancer leaves a process alone although it could move. */
+  function holdsOf(first: PlainProcess, one: Known | undefined): readonly string[] {
+    const { steady = 0, isBound = false } = computing.get(first.pid) ?? {};
+    const rest = (one?.restUntil ?? 0) - now();
+    if (!isMeant(first)) return ['a service has started it, and this node adopts the programs of people only (adopt: users)'];
+    if (one?.adopting !== undefined) return ['it is being adopted'];
+    if (rest > 0) return [`its adoption has failed; tried again in ${Math.ceil(rest / 1000)} s`];
+    if (isBound) return ['it reads and writes so much that it would be slower elsewhere'];
+    return steady < steadyLeast ? [`it has not been computing for ${steadyLeast / 1000} s; looked at every ${lookEvery / 1000} s`] : [];
+  }
+
+  return {
+    candidates,
+    adopt: begin,
+    describe(pid) {
+      const tree = readTree(pid);
+      const [first] = tree;
+      // A mosrun becomes a job in a moment.
+      if (first === undefined || mosrunNames.includes(basename(textNow(`/proc/${pid}/comm`).trim()))) return undefined;
+      const one = known.get(pid)?.start === first.start ? known.get(pid) : undefined;
+      const seen = one?.adopting === undefined ? obstaclesOf(tree) : [];
+      const obstacles = seen.length === 0 && one?.failure !== undefined ? [one.failure] : seen;
+      return {
+        ...{ pid, uid: uidOf(first), command: first.name.replace(/[^\x20-\x7e]/g, '?'), node: self, atHome: true, moves: 0, goingTo: undefined, saved: [] },
+        ...{ locked: locks.has(pid), cpu: computing.get(pid)?.cpu ?? 0, memory: memoryOf(tree), used: first.ticks * 10, obstacles, isPlain: true },
+        holds: seen.length > 0 ? [] : holdsOf(first, one),
+        asked: one?.adopting !== undefined ? 'moving' : one?.failure === undefined ? '' : `failed: ${one.failure.message}`,
+      };
+    },
+    lock: locks.set,
+    async close() {
+      isClosed = true;
+      await last;
+    },
+  };
+}

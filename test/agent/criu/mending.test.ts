@@ -1,0 +1,65 @@
+// Tests the reading and writing of criu's protobuf messages, and what is changed in them.
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { waitingAgain, withoutSize } from '../../../src/agent/criu/mending.ts';
+import { changedAt, type Message, messageAt, numberAt, readMessage, writeMessage } from '../../../src/agent/criu/protobuf.ts';
+import { WireError } from '../../../src/base/errors.ts';
+import { untilFuzzed } from '../../support/fuzz.ts';
+
+test('a message is read as it was written', () => {
+  const bytes = (minLength: number, maxLength: number) => fc.uint8Array({ minLength, maxLength }).map((each) => Buffer.from(each));
+  const value = fc.oneof(fc.bigInt(0n, 2n ** 64n - 1n), bytes(0, 300), fc.record({ fixed: fc.oneof(bytes(4, 4), bytes(8, 8)) }));
+  fc.assert(
+    fc.property(fc.array(fc.tuple(fc.integer({ min: 1, max: 5000 }), value)), (message) => void expect(readMessage(writeMessage(message))).toEqual(message)),
+    { seed: 22 },
+  );
+});
+
+test('other bytes are a message or a WireError', () => {
+  untilFuzzed(fc.uint8Array(), (bytes) => {
+    try {
+      readMessage(Buffer.from(bytes));
+    } catch (error) {
+      expect(error).toBeInstanceOf(WireError);
+    }
+  });
+});
+
+test('a change reaches an inner message, and leaves the rest', () => {
+  const outer: Message = [
+    [1, 5n],
+    [
+      3,
+      writeMessage([
+        [2, 1n],
+        [8, 99n],
+      ]),
+    ],
+  ];
+  const changed = changedAt(outer, [3], withoutSize);
+  expect([numberAt(changed, 1), messageAt(changed, 3)]).toEqual([5n, [[2, 1n]]]);
+});
+
+test('a file that is only read keeps its size, by which another file of that name is noticed', () => {
+  const entry: Message = [
+    [2, 0o100000n],
+    [8, 99n],
+  ];
+  expect(withoutSize(entry)).toEqual(entry);
+});
+
+const fieldOf = { r10: 8, ax: 11, dx: 13, si: 14, di: 15, call: 16, ip: 17, sp: 20 } as const;
+const thread = (values: Partial<Record<keyof typeof fieldOf, bigint>>): Message =>
+  Object.entries(fieldOf).map(([name, field]) => [field, { ax: -4n, ip: 102n, sp: 9n, di: 1n, ...values }[name] ?? 0n]);
+
+test.each([
+  ['poll is called again', { call: 7n }, { ax: 7n, ip: 100n }],
+  ['nanosleep sleeps for the time that is left', { call: 35n, si: 50n }, { ax: 35n, ip: 100n, di: 50n }],
+  ['clock_nanosleep does so too', { call: 230n, dx: 40n, r10: 50n }, { ax: 230n, ip: 100n, dx: 50n }],
+  ['a sleep that was stopped before is known by its place', { call: 219n }, { ax: 35n, ip: 100n }],
+  ['an unknown call that was stopped before stays interrupted', { call: 219n, sp: 8n }, {}],
+  ['a read that a signal has interrupted stays so', { call: 0n }, {}],
+  ['a poll that has ended stays so', { call: 7n, ax: 0n }, {}],
+])('%s', (_, before, change) => {
+  expect(waitingAgain(thread(before), new Map([['1 0 0 9 102', 35n]]))).toEqual(thread({ ...before, ...change }));
+});

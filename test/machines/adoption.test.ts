@@ -1,0 +1,257 @@
+// Programs that nobody has prepared are adopted and moved, by real criu on this machine's kernel. Whoever started them must not notice.
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { type NativeNodes, startNativeNodes } from '../support/native-nodes.ts';
+
+let nodes: NativeNodes;
+beforeAll(async () => {
+  nodes = await startNativeNodes();
+});
+afterAll(() => nodes?.end());
+afterEach(async ({ task }) => {
+  if (task.result?.state === 'fail')
+    console.error(
+      nodes.events
+        .slice(-8)
+        .map((event) => JSON.stringify(event))
+        .join('\n'),
+    );
+  await expect.poll(nodes.leftovers).toEqual([]);
+});
+
+/** `pause` is a line of Perl that writes the program's pid into `pid`, and waits for the file `go`. `waiting` prints that pid. */
+const pause = 'open P, ">pid.new"; print P $$; close P; rename "pid.new", "pid"; select undef, undef, undef, 0.02 until -e "go";';
+const prelude = `cd "$(mktemp -d)"; waiting() { until [ -e pid ]; do sleep 0.02; done; cat pid; }
+moved() { P=$(waiting); for node in "$@"; do move $P $node; done; }\n`;
+const run = (script: string): Promise<string> => nodes.run(prelude + script);
+/** Runs a line while its paused program is moved to node 2, and then let go on. */
+const runMoved = (line: string): Promise<string> => run(`{ moved 2 > moves; touch go; } < /dev/null & ${line}\nwait; cat moves`);
+const limit = 60_000;
+
+describe('an adopted program', { timeout: limit }, () => {
+  test('keeps its pid, name, directory and exit status, at home and after each move', async () => {
+    const said = await run(`perl -e '${pause} print "pid ", $$ == \`cat pid\` ? "same" : "new", "\\n"; exit 7' &
+      P=$(waiting); before=$(ps -o ppid,pgid,sid,uid,comm,args -ww -p $P)
+      moved 2 1 2; [ "$before" = "$(ps -o ppid,pgid,sid,uid,comm,args -ww -p $P)" ] && echo ps is the same
+      show $P | grep -o '"node":2,"atHome":false,"moves":3'; touch go; wait $P; echo status $?`);
+    expect(said).toBe('done\ndone\ndone\nps is the same\n"node":2,"atHome":false,"moves":3\npid same\nstatus 7\n');
+  });
+
+  test('gets signals, and its parent sees it die by one', async () => {
+    const said = await run(`perl -e '$| = 1; $SIG{USR1} = $SIG{NUM40} = sub { print "got $_[0]\\n"; open G, ">$_[0]" }; ${pause}' & moved 2
+      for name in USR1 40; do kill -$name $P; until [ -e $name -o -e NUM$name ]; do sleep 0.02; done; done; kill -SEGV $P; wait $P 2>/dev/null; echo status $?`);
+    expect(said).toBe('done\ngot USR1\ngot NUM40\nstatus 139\n');
+  });
+
+  test('ends when its deputy is killed', async () => {
+    expect(await run(`perl -e '${pause}' & moved 2; kill -KILL $P; wait $P 2>/dev/null; echo status $?`)).toBe('done\nstatus 137\n');
+  });
+
+  test('stays in its pipeline: every byte passes once, also those that lay in the pipes', async () => {
+    const filter = `perl -e 'while (sysread STDIN, $b, 50000) { print $b; if (++$n == 3) { ${pause} } }'`;
+    const said = await runMoved(`head -c 20M /dev/urandom > bytes; cat bytes | ${filter} | cmp - bytes && echo equal`);
+    expect(said).toBe('equal\ndone\n');
+  });
+
+  test('has SIGPIPE when its reader goes, and its writer when it goes itself', async () => {
+    const said = await runMoved(`yes | perl -e '${pause} print while <STDIN>' | head -n 1; echo "\${PIPESTATUS[*]}"`);
+    expect(said).toBe('y\n141 141 0\ndone\n');
+  });
+
+  test.each([
+    ['a pipe', 'seq 4 | { LOOP; }'],
+    ['a file', 'seq 4 > list; { LOOP; } < list'],
+    ['a file that a neighbour has too', 'seq 4 > list; { sleep 1000 <&0 & LOOP; kill $!; } < list'],
+  ])('takes no more of %s than it reads, and leaves the rest to the loop that started it', async (_, line) => {
+    const loop = `read a; perl -e '${pause} sysread STDIN, $b, 2; print "program $b"'; while read a; do echo loop $a; done`;
+    expect(await runMoved(line.replace('LOOP', () => loop))).toBe('program 2\nloop 3\nloop 4\ndone\n');
+  });
+
+  test('may seek in a file that only its waiting parent has too, who goes on behind it', async () => {
+    const program = `perl -e 'syswrite STDOUT, "xxx\\n"; ${pause} sysseek STDOUT, 4, 0 or die; syswrite STDOUT, "two\\nthree\\n"'`;
+    expect(await runMoved(`( echo one; ${program}; echo four ) > out; cat out`)).toBe('one\ntwo\nthree\nfour\ndone\n');
+  });
+
+  test.each([
+    ['shares', '{ echo one; PROGRAM & waiting > /dev/null; until [ -s moves ]; do sleep 0.02; done; echo two; touch go; wait; echo four; } > out; cat out'],
+    ['appends to', 'echo one > out; PROGRAM >> out & until [ -s moves ]; do sleep 0.02; done; echo two >> out; touch go; wait; echo four >> out; cat out'],
+    [
+      'shares, removed,',
+      'exec 5<> out 6< out; rm out; echo one >&5; PROGRAM >&5 5>&- 6<&- & until [ -s moves ]; do sleep 0.02; done; echo two >&5; touch go; wait; echo four >&5; cat <&6',
+    ],
+  ])('overwrites nothing in a file that it %s with others', async (_, line) => {
+    const said = await run(
+      `moved 2 > moves.new && mv moves.new moves & ${line.replace('PROGRAM', () => `perl -e '${pause} print "three\\n"'`)}; cat moves; ls`,
+    );
+    expect(said.replace('out\n', '')).toBe('one\ntwo\nthree\nfour\ndone\ngo\nmoves\npid\n');
+  });
+
+  test('does not end well if its deputy cannot write', async () => {
+    const said = await run(
+      `head -c 2048 /dev/zero > full; (ulimit -f 1; exec perl -e '${pause} print "more"' >> full) & moved 2; touch go; wait $P; echo status $?`,
+    );
+    expect(said).toBe('done\nperl: write error: File too large\nstatus 1\n');
+  });
+
+  test('is not misled by a directory that somebody has made in the name of its deputy', async () => {
+    const squat = 'D=/run/farm-agent/deputies; mkdir $D/new; mkfifo $D/new/out; exec 8<> $D/new/out; mv $D/new $D/$(waiting)';
+    expect(await run(`perl -e '${pause} print "mine\\n"' & ${squat}; moved 2; touch go; wait $P`)).toBe('done\nmine\n');
+  });
+
+  test('runs once if it is asked to move together with its parent', async () => {
+    const said = await run(`sh -c 'perl -e "$0"; echo parent' '${pause} print "child\\n"' & S=$!
+      C=$(waiting); move $S 2 > /dev/null & move $C 2 > /dev/null; wait $!; touch go; wait $S`);
+    expect(said).toBe('child\nparent\n');
+  });
+
+  test('takes its children and the pipes between them along', async () => {
+    const said = await run(`sh -c 'seq 3 | perl -e "$0"; echo parent goes on' '${pause} print <STDIN>' & S=$!
+      C=$(waiting); move $S 2; [ -e /proc/$C ] || echo the child has left; touch go; wait $S; echo status $?`);
+    expect(said).toBe('done\nthe child has left\n1\n2\n3\nparent goes on\nstatus 0\n');
+  });
+
+  test('takes its threads along', async () => {
+    const reader = `{ read first; P=$(cat pid); ls /proc/$P/task | wc -l; move $P 2; cmp - <(seq 2 400000) && echo sorted; }`;
+    expect(await run(`seq 400000 -1 1 | sh -c 'echo $$ > pid; exec sort -n --parallel=2 -S 60M' | ${reader}`)).toBe('2\ndone\nsorted\n');
+  });
+
+  test.each([
+    ['nanosleep', '$t = pack "qq", 3, 0; $r = syscall 35, $t, 0'],
+    ['clock_nanosleep', '$t = pack "qq", 3, 0; $left = "x" x 16; $r = syscall 230, 1, 0, $t, $left'],
+    ['poll', '$r = syscall 7, 0, 0, 3000'],
+  ])('is not woken from %s by its moves', async (_, call) => {
+    const program = `open P, ">pid"; print P $$; close P; until (-e "go") { ${call}; die "woken: $!" if $r }; print "slept\\n"`;
+    expect(await run(`perl -e '${program}' & sleep 0.3; moved 2 1; touch go; wait`)).toBe('done\ndone\nslept\n');
+  });
+});
+
+describe('at a terminal', { timeout: limit }, () => {
+  /** Starts an interactive bash in a terminal, in a directory of its own. */
+  async function sit() {
+    const directory = (await run('pwd')).trim();
+    const shell = nodes.start(`cd ${directory}; PS1='$ ' exec script -qfec 'bash --norc --noediting -i' /dev/null`);
+    let screen = '';
+    shell.stdout.on('data', (chunk) => (screen += chunk));
+    const sees = async (text: string | RegExp): Promise<string> => {
+      await expect.poll(() => screen).toMatch(text);
+      const seen = screen;
+      screen = '';
+      return seen;
+    };
+    await sees('$ ');
+    const aside = (script: string) => run(`cd ${directory}; ${script}`);
+    return { type: (keys: string) => shell.stdin.write(keys), sees, aside, leave: () => shell.stdin.end('exit\n') };
+  }
+
+  test('Ctrl-Z, bg, fg and Ctrl-C work, and what is typed ahead stays for the shell', async () => {
+    const user = await sit();
+    user.type(`perl -e '${pause}'\n`);
+    expect(await user.aside('moved 2')).toBe('done\n');
+    user.type('\x1a');
+    await user.sees(/Stopped/);
+    user.type('echo status $?; bg\n');
+    await user.sees(/status 148/);
+    user.type('fg\n');
+    await user.sees(/fg\r\n.*perl/s);
+    user.type('\x03');
+    await user.sees(/\^C/);
+    user.type('echo status $?\n');
+    await user.sees(/status 130/);
+    await user.aside('rm pid');
+    user.type(`perl -e '${pause}'\n`);
+    expect(await user.aside('moved 2')).toBe('done\n');
+    user.type('echo typed $((6 * 7))\n');
+    await user.sees(/typed \$/);
+    await user.aside('sleep 1; touch go');
+    await user.sees(/typed 42/);
+    user.leave();
+  });
+
+  test('the program reads lines, a password and Ctrl-D, and knows the size of the window', async () => {
+    const user = await sit();
+    const asks = `print "tty ", -t STDIN && -t STDOUT, " ", \`stty size\`, "name? "; $n = <STDIN>; system "stty -echo"; print "word? "; $w = <STDIN>; system "stty echo"`;
+    user.type(`stty rows 31 columns 97; perl -e '$| = 1; ${pause} ${asks}; print "more? "; 1 while <STDIN>; print uc "$n$w"'\n`);
+    expect(await user.aside('moved 2; touch go')).toBe('done\n');
+    await user.sees('tty 1 31 97\r\nname? ');
+    user.type('adx\x7fa\n');
+    expect(await user.sees('word? ')).toMatch(/^adx[^\n]*a\r\nword\? $/);
+    user.type('secret\n');
+    expect(await user.sees('more? ')).toBe('more? ');
+    user.type('\x04');
+    await user.sees('ADA\r\nSECRET\r\n$ ');
+    user.leave();
+  });
+
+  test('a program in the background that reads is stopped, and reads after fg', async () => {
+    const user = await sit();
+    user.type(`set -b; perl -e '${pause} print uc <STDIN>' &\n`);
+    expect(await user.aside('moved 2; touch go')).toBe('done\n');
+    await user.sees(/Stopped/);
+    user.type('fg\nword\n');
+    await user.sees(/WORD/);
+    user.leave();
+  });
+
+  test('Ctrl-Z and Ctrl-C get through while nobody reads the output', async () => {
+    const user = await sit();
+    user.type(`perl -e '${pause} print "y" x 1000 while 1' | sleep 1000\n`);
+    expect(await user.aside('moved 2; touch go; sleep 1')).toBe('done\n');
+    user.type('\x1a');
+    await user.sees(/Stopped/);
+    user.type('kill -INT $(cat pid); bg; while kill -0 $(cat pid) 2> /dev/null; do sleep 0.1; done; kill %1; echo gone $((6 * 7))\n');
+    await user.sees(/gone 42/);
+    user.leave();
+  });
+});
+
+describe('a program that cannot be adopted goes on as it was', { timeout: limit }, () => {
+  test.each([
+    ['a socket', 'socket S, 2, 2, 0;', /has a socket/],
+    ['a lock', 'open L, ">lock"; flock L, 2;', /holds a lock on \/tmp\/.*\/lock/],
+    ['shared memory', 'syscall 9, 0, 4096, 3, 0x21, -1, 0;', /may share memory with other programs/],
+    ['a named pipe', 'system "mkfifo fifo"; open F, "+<fifo";', /has the named pipe/],
+    ['a sandbox', 'syscall 157, 38, 1, 0, 0, 0;', /runs in a container or a sandbox/],
+    ['a limit that is too tight for a deputy', '$l = pack "QQ", 8, 8; syscall 160, 7, $l;', /has a limit \(nofile\)/],
+    ['a directory that no job has, which only criu finds out', 'chdir "/sys/fs/cgroup";', /job cannot be made/],
+  ])('with %s', async (_, setup, reason) => {
+    const waits = pause.replaceAll(/"(pid\.new|pid|go)"/g, '"$ARGV[0]/$1"').replace('">pid.new"', '">$ARGV[0]/pid.new"');
+    const said = await run(`perl -e '${setup} ${waits} print "ends well\\n"' $PWD & moved 2; cat /proc/$P/cgroup | grep ^0; touch go; wait $P; echo status $?`);
+    expect(said).toMatch(reason);
+    expect(said).toMatch(/^failed: .*\n0::\/user.slice\/session\nends well\nstatus 0\n$/);
+  });
+});
+
+describe('agents that end', { timeout: 5 * limit }, () => {
+  const counter = `perl -e '$| = 1; open P, ">pid"; print P $$; close P; until (-e "go") { print ++$n, "\\n"; select undef, undef, undef, 0.005 } print "end\\n"'`;
+  const inOrder = `awk '$1 != NR && $1 != "end" { print "line " NR " is " $1; exit } { last = $1 } END { print last }'`;
+
+  async function whileCounting(act: (aside: (script: string) => Promise<string>) => Promise<void>): Promise<string> {
+    const directory = (await run('pwd')).trim();
+    const aside = (script: string) => run(`cd ${directory}; ${script}`);
+    const counted = aside(`${counter} | ${inOrder}; echo "\${PIPESTATUS[*]}"`);
+    await aside('until [ -s pid ]; do sleep 0.02; done');
+    await act(aside);
+    await aside('touch go');
+    return counted;
+  }
+
+  test('cost an adopted program no line when they are stopped in order', async () => {
+    const said = await whileCounting(async (aside) => {
+      expect(await aside('moved 2')).toBe('done\n');
+      await nodes.restart(1, 'SIGTERM');
+      await nodes.restart(2, 'SIGTERM');
+      expect(await aside('moved 1')).toBe('done\n');
+    });
+    expect(said).toBe('end\n0 0\n');
+  });
+
+  test.each(['held', 'dumped', 'restored', 'replaced'])('lose no program when one is killed amid an adoption: %s', async (step) => {
+    const signs: Record<string, string> = { held: 'origin.json', dumped: 'images/pstree.img', restored: 'job.json', replaced: 'adopted' };
+    const said = await whileCounting(async (aside) => {
+      const reached = nodes.whenMade(signs[step] ?? '');
+      await aside('ask $(waiting) 2');
+      await reached;
+      await nodes.restart(1, 'SIGKILL');
+    });
+    expect(said).toBe('end\n0 0\n');
+  });
+});

@@ -1,0 +1,89 @@
+// Fork and forget, on three machines: programs that no mosrun has started spread by themselves, also from a closed home, and guests give way to people.
+import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { parseDocument } from 'yaml';
+import { together } from '../support/saved-nodes.ts';
+import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
+
+let three: ThreeNodes;
+const n1 = (line: string, seconds?: number) => three.on('n1', line, seconds);
+
+/** Scripts that every node has. */
+const files = {
+  '/usr/local/bin/loop': /* sh */ `#!/bin/sh
+exec awk 'BEGIN { do { for (j = 0; j < 700000; j++) s += j % 7; n++ } while ((getline < "/run/enough") < 0); print s / n }'`,
+  '/usr/local/bin/homework': /* perl */ `#!/usr/bin/perl
+my $memory = "x" x 12e6;
+print "begun\\n";
+open(my $pid, ">", "pid") or die; print $pid $$; close $pid;
+until (-e "go") { my $time = pack("qq", 2, 0); syscall(35, $time, 0) == 0 or die "woken: $!" }
+mkdir "results" or die "mkdir: $!";
+open(my $result, ">", "results/one") or die "open: $!"; print $result "of $<\\n"; close $result or die;
+print "ended\\n";
+exit 3;`,
+  '/usr/local/bin/press-a-key': /* perl */ `#!/usr/bin/perl
+my ($keyboard) = glob "/dev/input/by-path/*-kbd";
+open(my $device, ">", $keyboard) or die "no keyboard: $!";
+syswrite($device, pack("qqSSl", 0, 0, @$_)) or die for [1, 42, 1], [0, 0, 0], [1, 42, 0], [0, 0, 0];`,
+};
+
+beforeAll(async () => {
+  three = await startThreeNodes('spreading-test', { files: () => files, ...together });
+  chmodSync(three.home, 0o1777);
+  await n1('install -d -o 1000 -g 1000 -m 700 /home/ada');
+  const config = join(three.directory, 'farm.yaml');
+  const text = parseDocument(readFileSync(config, 'utf8'));
+  text.setIn(['profiles', 'default', 'shared'], ['/home']);
+  text.setIn(['profiles', 'default', 'openmosix'], { adopt: 'users', people_first: true, away_after: 1 });
+  writeFileSync(config, String(text));
+  const ready = 'until [ -e /run/farm-agent/deputies/agent ] && [ "$(grep -c \'"status":"up"\' /hpc/info/nodes)" = 3 ]; do sleep 1; done 2> /dev/null';
+  await three.onAll(`until grep -q ^ADOPT=users /etc/openmosix/openmosix.config; do sleep 1; done; systemctl restart farm-agent; ${ready}`, 300);
+}, 1_500_000);
+
+afterAll(async () => {
+  await three?.end();
+});
+
+const places = async (): Promise<readonly string[]> => (await n1('sleep 1; for p in $LOOPS; do cat /hpc/jobs/$p/where; done')).split('\n');
+const patiently = { timeout: 400_000, interval: 1000 };
+
+test('six loops that are typed at a console spread over three nodes, leave for a person, and end with the right output', async () => {
+  await n1('rm -f /run/enough; LOOPS=; for n in 1 2 3 4 5 6; do loop > /run/loop.$n & LOOPS="$LOOPS $!"; done');
+  const began = Date.now();
+  await expect.poll(async () => new Set(await places()), patiently).toEqual(new Set(['0', '2', '3']));
+  console.log(`the loops computed on three nodes ${Math.round((Date.now() - began) / 1000)} s after they were typed`);
+  expect(await n1('ps -o comm= -p "$(echo $LOOPS)" | uniq -c')).toBe('6 awk');
+
+  await three.on('n2', 'press-a-key');
+  const pressed = Date.now();
+  await expect.poll(places, patiently).not.toContain('2');
+  console.log(`the guests had left n2 ${Math.round((Date.now() - pressed) / 1000)} s after a key was pressed there`);
+  expect(await n1('touch /run/enough; wait $LOOPS; cat /run/loop.* | uniq -c', 300)).toBe('6 2100000');
+  await three.on('n2', 'until [ "$(cat /hpc/admin/block)" = 0 ]; do sleep 1; done; journalctl -u farm-agent -o cat | grep -q person.left', 180);
+}, 1_200_000);
+
+test('why says of any process what holds it, and migrate refuses a daemon', async () => {
+  expect(await n1('sleep 1000 & why $!; kill $!')).toMatch(/^process \d+ \(sleep\) runs here.*\nit stays for now: it has not been computing for 3 s/);
+  expect(await n1('migrate $(pgrep -o systemd-journal) 3 2>&1; echo status $?')).toMatch(/is a daemon.*status 2$/s);
+});
+
+test('a program in a home of mode 700, which root may not enter, moves and writes there as its user', async () => {
+  expect(await n1('ls /home/ada 2>&1; true')).toMatch(/Permission denied/);
+  const ada = 'setpriv --reuid=1000 --regid=1000 --clear-groups';
+  await n1(`${ada} sh -c 'cd /home/ada; homework > said 2>&1; echo status $? >> said' & S=$!`);
+  const moved = `${ada} sh -c 'cd /home/ada; until [ -s pid ]; do sleep 1; done; P=$(cat pid); migrate $P n3; cat /hpc/jobs/$P/where; touch go'`;
+  expect(await n1(`${moved}; wait $S`, 300)).toBe('3');
+  const home = join(three.home, 'ada');
+  expect(['said', 'results/one'].map((name) => readFileSync(join(home, name), 'utf8'))).toEqual(['begun\nended\nstatus 3\n', 'of 1000\n']);
+  expect(statSync(join(home, 'results', 'one'))).toMatchObject({ uid: 1000, gid: 1000 });
+});
+
+test('a node that is shut down sends its guest away first', async () => {
+  await n1('rm /run/enough; loop > /run/loop.1 & LOOPS=$!; sleep 1; echo 1 > /hpc/jobs/$LOOPS/lock; migrate $LOOPS 3', 300);
+  expect(await places()).toEqual(['3']);
+  await three.on('n3', '(sleep 2; systemctl poweroff) > /dev/null 2>&1 &');
+  await expect.poll(places, patiently).toEqual(['0']);
+  expect(await n1('touch /run/enough; wait $LOOPS; cat /run/loop.1')).toBe('2100000');
+  await three.lab.power('n3', 'off');
+});

@@ -1,0 +1,135 @@
+// Two nodes on this machine's own kernel, made of namespaces and the root of the built image. Jobs move between them at native speed.
+// Only root's programs move here: for those of other users criu needs CAP_SYS_RESOURCE, which containers lack.
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout as delay } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { cgroupsTop } from '../../src/agent/adoption/holding.ts';
+import { Cgroup } from '../../src/agent/criu/cgroup.ts';
+import { bundle, type Line } from '../interop/namespaces.ts';
+import { sharedImages, top } from './farm-under-test.ts';
+
+export interface NativeNodes {
+  /** /tmp of both nodes. */
+  readonly shared: string;
+  /** The events of both agents, each with its `node`. */
+  readonly events: readonly Line[];
+  /** Starts a script for bash in a session of root on node 1. It has the commands `move PID NODE`, `ask PID NODE`, `show PID` and `mosrun`. */
+  start(script: string): ChildProcessWithoutNullStreams;
+  /** Returns all that such a script prints. */
+  run(script: string): Promise<string>;
+  /** Ends an agent by a signal, with all that it has started as systemd does after SIGKILL, and starts the next one. */
+  restart(node: 1 | 2, signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
+  /** Settles as soon as a job on node 1 has a file of this name in its directory, or after five seconds: the file may have been there too briefly. */
+  whenMade(name: string): Promise<void>;
+  /** Returns the cgroups that are left of jobs and adoptions. */
+  leftovers(): readonly string[];
+  end(): Promise<void>;
+}
+
+const env = { PATH: '/tmp/bin:/usr/sbin:/usr/bin:/sbin:/bin', TERM: 'dumb', HOME: '/tmp' };
+const enter = fileURLToPath(new URL('../../bench/migration/enter.sh', import.meta.url));
+const orderScript = /* bash */ `#!/bin/bash
+exec 9<>/dev/tcp/127.0.0.1/7100
+echo "\${0##*/} $*" >&9
+cat <&9`;
+
+/** `root`: a tree of Debian with criu, node and perl. */
+export async function startNativeNodes(root = join(sharedImages, 'debian-13', 'current', 'root')): Promise<NativeNodes> {
+  const shared = mkdtempSync(join(tmpdir(), 'farm-native-'));
+  chmodSync(shared, 0o1777);
+  mkdirSync(join(shared, 'bin'));
+  for (const name of ['move', 'ask', 'show']) writeFileSync(join(shared, 'bin', name), orderScript, { mode: 0o755 });
+  writeFileSync(join(shared, 'bin', 'mosrun'), readFileSync(join(top, 'src/agent/tools/mosrun')), { mode: 0o755 });
+  await bundle(new URL('native-agent.ts', import.meta.url), join(shared, 'agent.mjs'));
+  const groups = join(cgroupsTop(), `farm-native-${process.pid}`);
+  const events: Line[] = [];
+
+  /** Starts the process that keeps a node's namespaces. The second node has the network of the first. */
+  async function boot(node: number, network: readonly string[]): Promise<number> {
+    for (const name of ['user.slice/session', 'farm-agent.service']) mkdirSync(join(groups, String(node), name), { recursive: true });
+    const inside = [
+      'unshare',
+      '--mount',
+      '--cgroup',
+      '--propagation',
+      'private',
+      'sh',
+      enter,
+      realpathSync(root),
+      shared,
+      'sh',
+      '-c',
+      'echo; exec sleep infinity',
+    ];
+    const script = /* sh */ 'echo 0 > "$0/cgroup.procs" && ip link set lo up && exec "$@"';
+    const [program = '', ...words] = [...network, 'sh', '-c', script, join(groups, String(node)), ...inside];
+    const keeper = spawn(program, words, { env, stdio: ['ignore', 'pipe', 'inherit'] });
+    await once(keeper.stdout, 'data');
+    return keeper.pid ?? 0;
+  }
+  const first = await boot(1, ['unshare', '--net']);
+  const keepers = { 1: first, 2: await boot(2, ['nsenter', '--net', '--target', String(first)]) };
+  const within = (node: 1 | 2, group: string, words: readonly string[]): ChildProcessWithoutNullStreams => {
+    const script = /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"';
+    const entering = ['nsenter', '--mount', '--net', '--cgroup', '--target', String(keepers[node])];
+    return spawn('sh', ['-c', script, join(groups, String(node), group), ...entering, ...words], { env, detached: true });
+  };
+
+  async function startAgent(node: 1 | 2): Promise<ChildProcessWithoutNullStreams> {
+    const agent = within(node, 'farm-agent.service', ['node', '/tmp/agent.mjs', String(node)]);
+    agent.stderr.pipe(process.stderr);
+    await new Promise<void>((resolve, reject) => {
+      agent.once('exit', () => reject(new Error(`agent ${node} has ended: ${JSON.stringify(events.slice(-5))}`)));
+      createInterface({ input: agent.stdout }).on('line', (line) => {
+        events.push({ ...JSON.parse(line), node });
+        if (events.at(-1)?.event === 'ready') resolve();
+      });
+    });
+    return agent;
+  }
+  const agents = { 1: await startAgent(1), 2: await startAgent(2) };
+
+  // The streams of a child of Node.js are sockets, and a program with a socket is not adopted.
+  const piped = /* sh */ 'cd /tmp && cat | bash -c "$0" 2>&1 | cat';
+  const start = (script: string) => within(1, 'user.slice/session', ['sh', '-c', piped, script]);
+  const below = (path: string): readonly string[] =>
+    existsSync(path)
+      ? readdirSync(path, { withFileTypes: true }).flatMap((each) => (each.isDirectory() ? [...below(join(path, each.name)), join(path, each.name)] : []))
+      : [];
+
+  return {
+    shared,
+    events,
+    start,
+    async run(script) {
+      const shell = start(script);
+      let said = '';
+      shell.stdin.end();
+      for (const stream of [shell.stdout, shell.stderr]) stream.on('data', (chunk) => (said += chunk));
+      await once(shell, 'close');
+      return said;
+    },
+    async restart(node, signal) {
+      const ended = once(agents[node], 'exit');
+      agents[node].kill(signal);
+      await ended;
+      await new Cgroup(join(groups, String(node), 'farm-agent.service')).kill();
+      agents[node] = await startAgent(node);
+    },
+    async whenMade(name) {
+      const jobs = `/proc/${first}/root/run/farm-agent/jobs`;
+      for (const end = Date.now() + 5000; Date.now() < end && !readdirSync(jobs).some((job) => existsSync(join(jobs, job, name))); ) await delay(1);
+    },
+    leftovers: () => below(groups).filter((path) => /\d+-\d+-\d+$/.test(path)),
+    async end() {
+      await new Cgroup(groups).kill();
+      for (const path of [...below(groups), groups]) await new Cgroup(path).remove();
+      rmSync(shared, { recursive: true, force: true });
+    },
+  };
+}
