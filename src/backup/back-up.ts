@@ -112,6 +112,8 @@ async function backUpMoment(terms: BackupTerms, earlier: readonly Snapshot[], fi
   const own = backupDirectory(directory);
   const excluded = [
     ...['control.sock', 'page.sock', 'page-tokens', 'nfs-*.sock', 'nfs-*.done', 'private/*/journal', 'private/.wiped-*'].map((path) => join(state, path)),
+    // The batch queue makes these anew when it starts.
+    ...['batch/bin', 'batch/run', 'state/batch/lock', 'state/batch/troubles.json'].map((path) => join(directory, path)),
     ...['cache', 'lock', 'holder', 'last'].map((name) => join(own, name)),
   ];
   rmSync(held, { recursive: true, force: true });

@@ -2,6 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../base/errors.ts';
+import { withSlurm } from '../batch/slurm-image.ts';
+import { loadFarm } from '../farm/config/config.ts';
 import { imagesDirectory } from '../farm/config/directory.ts';
 import { imageKeyFile } from '../farm/node-files.ts';
 import { plainPrograms, snapshotName } from '../image/agent-snapshot.ts';
@@ -15,6 +17,7 @@ import { sizeText } from './text.ts';
 
 /** Builds the image of a recipe and makes it current. Ctrl-C ends the build and leaves the image that was current in place. */
 export async function buildWithProgress(farm: string, recipe: string, sign = false, kernel?: string): Promise<void> {
+  const { batch } = loadFarm(farm);
   const keyPath = join(farm, imageKeyFile);
   const signingKey = readImageKey(keyPath) ?? (sign ? makeImageKey(keyPath) : undefined);
   const interrupts = openInterrupts(new FarmError('image.interrupted', 'interrupted; nothing has changed'), { secondEnds: true });
@@ -25,6 +28,7 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
       imagesDirectory: imagesDirectory(farm),
       recipe,
       kernel,
+      ...(batch === undefined ? {} : { complete: withSlurm }),
       ...(signingKey === undefined ? {} : { signingKey }),
       agent: {
         script: join(agentDirectory, 'farm-snapshot.cjs'),

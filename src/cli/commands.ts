@@ -16,6 +16,7 @@ const makers: Readonly<Record<string, () => Promise<() => Command>>> = {
   log: async () => (await import('./server/log.ts')).logCommand,
   ctl: async () => (await import('./nodes/ctl.ts')).ctlCommand,
   job: async () => (await import('./nodes/job.ts')).jobCommand,
+  batch: async () => (await import('./batch/batch.ts')).batchCommand,
   media: async () => (await import('./server/media.ts')).mediaCommand,
   boot: async () => (await import('./nodes/boot.ts')).bootCommand,
   power: async () => (await import('./nodes/power.ts')).powerCommand,

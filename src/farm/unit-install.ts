@@ -32,7 +32,7 @@ export async function installUnits(farm: string, units: readonly UnitFile[], dir
   // The service of a timer is started by the timer alone. Sockets go first: systemd opens none for a service that runs.
   const timers = names.filter((name) => name.endsWith('.timer'));
   const sockets = names.filter((name) => name.endsWith('.socket'));
-  const wanted = timers.length > 0 ? timers : [...sockets, service];
+  const wanted = timers.length > 0 ? timers : [...sockets, ...names.filter((name) => name.endsWith('.service'))];
   order(['daemon-reload'], 'the units are written; systemctl daemon-reload as root tries again');
   order(['enable', ...wanted], `the units are written, but systemd has to find them: they belong into ${unitsDirectory}`);
   if (sockets.length > 0) order(['stop', ...wanted], 'the units are written and enabled; stop them by hand, and say this again');

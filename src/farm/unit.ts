@@ -22,7 +22,8 @@ const network = ['CAP_NET_BIND_SERVICE', 'CAP_NET_RAW', 'CAP_NET_ADMIN'];
 const ownership = ['CAP_CHOWN', 'CAP_DAC_OVERRIDE', 'CAP_FOWNER', 'CAP_FSETID', 'CAP_MKNOD'];
 
 /** The parts of a farm that its unit depends on; of the profiles only whether they share paths. */
-type UnitFarm = Pick<Farm, 'directory' | 'name' | 'usersFromServer'> & { readonly profiles: readonly { readonly shared: readonly unknown[] }[] };
+type UnitFarm = Pick<Farm, 'directory' | 'name' | 'usersFromServer'> &
+  Partial<Pick<Farm, 'batch'>> & { readonly profiles: readonly { readonly shared: readonly unknown[] }[] };
 
 export function unitText(farm: UnitFarm, { program, user, sockets = [], doc }: UnitTerms): string {
   const { directory, name } = farm;
@@ -43,7 +44,7 @@ export function unitText(farm: UnitFarm, { program, user, sockets = [], doc }: U
     // farm serve reports that it answers by systemd-notify, which is another process.
     'Type=notify',
     'NotifyAccess=all',
-    `ExecStart=${[...program, '-C', directory, 'serve'].map(word).join(' ')}`,
+    `ExecStart=${[...program, '-C', directory, 'serve', ...(farm.batch === undefined ? [] : ['--no-batch'])].map(word).join(' ')}`,
     ...(sockets.length === 0 ? [] : [`Sockets=${sockets.join(' ')}`]),
     'Restart=always',
     'RestartSec=2',

@@ -18,6 +18,7 @@ const places: Readonly<Record<string, readonly [heading: string, row?: string]>>
   'tags.*': ['vars'],
   backup: ['Top level', 'backup'],
   'backup.keep': ['Top level', 'backup'],
+  batch: ['Top level', 'batch'],
   'users.*': ['users and groups'],
   'groups.*': ['Top level', 'groups'],
   users_from_server: ['users from this server'],

@@ -3,6 +3,7 @@ import type { Measures } from '../../cluster/entry.ts';
 import type { MemberTable } from '../../cluster/members.ts';
 import { reportMembers, reportSeen } from '../../cluster/reported.ts';
 import type { AgentReport } from '../../cluster/server-messages/report.ts';
+import { ownHardware } from '../machine/hardware.ts';
 import { uptime } from '../machine/sample.ts';
 
 /** The parts of a report that only the agent knows. */
@@ -11,11 +12,12 @@ export type OwnPart = Pick<AgentReport, 'name' | 'id' | 'stage' | 'system' | 'fa
 /** Returns a function that composes the next report. Each report goes on with the members that the last one had no room for. */
 export function reportComposer(now: () => number): (own: OwnPart, measures: Measures | undefined, table: MemberTable) => AgentReport {
   let lastSeen = 0;
+  const hardware = ownHardware();
   return (own, measures, table) => {
     const { free = 0, total = 0 } = measures?.memory ?? {};
     const seen = reportSeen(table, lastSeen, now());
     lastSeen = seen.length > 1 ? (seen.at(-1)?.id ?? 0) : 0;
-    const machine = { load: measures?.load ?? 0, memory: { total, available: free }, uptime: uptime() };
+    const machine = { load: measures?.load ?? 0, memory: { total, available: free }, uptime: uptime(), hardware };
     return { ...own, ...machine, incarnation: table.incarnation, ...reportMembers(table, now()), seen };
   };
 }

@@ -20,6 +20,7 @@ import {
   readJobSaved,
   readJobsSeen,
 } from '../../farm/jobs.ts';
+import { jobSubmit } from '../batch/submit.ts';
 import { farmDirectory } from '../options.ts';
 import { printable, spanText, table } from '../text.ts';
 
@@ -31,8 +32,8 @@ interface JsonOption {
 }
 
 export function jobCommand(): Command {
-  const command = new Command('job').description('the jobs of all nodes: list, show, checkpoint, restart, kill');
-  for (const part of [jobList(), jobShow(), jobCheckpoint(), jobRestart(), jobKill()]) command.addCommand(part);
+  const command = new Command('job').description('the jobs of all nodes: list, show, checkpoint, restart, kill; submit to the batch queue');
+  for (const part of [jobList(), jobShow(), jobCheckpoint(), jobRestart(), jobKill(), jobSubmit()]) command.addCommand(part);
   return command;
 }
 

@@ -1,6 +1,7 @@
 // farm doctor: looks for anything that would keep nodes from booting, before they try.
 import { Command } from 'commander';
 import { backupFindings } from '../../backup/last-backup.ts';
+import { batchFindings } from '../../batch/doctor.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { withAccounts } from '../../farm/config/server-account-files.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
@@ -32,7 +33,8 @@ export function doctorCommand(): Command {
       const facts = await gatherFacts(farm, serving, process.getuid?.() === 0, faults);
       const ofNodes = serving ? nodeFindings(nodes, Date.now()) : [];
       const homes = facts.serverAccounts?.kind === 'failed' ? [] : homeFindings(withAccounts(farm));
-      const findings = [...diagnose(farm, { ...facts, damagedImages: damaged }), ...ofNodes, ...homes, ...backupFindings(directory, Date.now())];
+      const queue = await batchFindings(farm, Date.now());
+      const findings = [...diagnose(farm, { ...facts, damagedImages: damaged }), ...ofNodes, ...homes, ...queue, ...backupFindings(directory, Date.now())];
       if (options.json === true) console.log(JSON.stringify(findings, undefined, 2));
       else {
         process.stdout.write(table(findings.map(({ check, state, says }) => [marks[state], check, says])));

@@ -5,10 +5,12 @@ import { sentence } from '../../base/errors.ts';
 import { type LogFormat, openLog } from '../../base/log.ts';
 import { keepPassed, passedSockets, untakenSockets } from '../../base/network/passed-sockets.ts';
 import { notifyReady } from '../../base/notify.ts';
+import { loadFarm } from '../../farm/config/config.ts';
 import { startFarmServer } from '../../farm/server.ts';
 import { type ServiceName, serviceNames } from '../../farm/services.ts';
 import { openPage } from '../../page/page.ts';
 import { RecentLog } from '../../page/recent-log.ts';
+import { startBatchBeside } from '../batch/beside-server.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 import { builtinOverlay, commandPath, pageDirectory, scriptTemplate } from '../package.ts';
 import { programFiles } from '../program-files.ts';
@@ -19,6 +21,7 @@ interface ServeOptions {
   readonly verbose?: boolean;
   readonly kernelArgs?: string;
   readonly behindNginx?: number;
+  readonly batch: boolean;
 }
 
 export function serveCommand(): Command {
@@ -28,6 +31,7 @@ export function serveCommand(): Command {
     .addOption(new Option('--log-format <format>', 'for people or for programs').choices(['pretty', 'json']).default('pretty'))
     .option('--kernel-args <args>', "added to every node's kernel command line")
     .option('--behind-nginx <port>', 'serve HTTP on this port of 127.0.0.1 for the nginx of: farm nginx', numberArgument(1, 65_535))
+    .option('--no-batch', 'leave the queue of `batch` to another process: farm batch serve')
     .option('-v, --verbose', 'log more')
     .action(async (options: ServeOptions, command: Command) => {
       const recentLog = new RecentLog();
@@ -36,8 +40,10 @@ export function serveCommand(): Command {
       // These variables are meant for this process alone; programs that it starts must not see them.
       const { NOTIFY_SOCKET, PATH } = process.env;
       for (const name of ['LISTEN_PID', 'LISTEN_FDS', 'LISTEN_FDNAMES', 'NOTIFY_SOCKET']) delete process.env[name];
+      const directory = farmDirectory(command);
+      const hasQueue = options.batch && loadFarm(directory).batch !== undefined;
       const server = await startFarmServer({
-        directory: farmDirectory(command),
+        directory,
         only: options.only,
         ...(options.behindNginx === undefined ? {} : { behindProxy: options.behindNginx }),
         builtinOverlay,
@@ -56,9 +62,12 @@ export function serveCommand(): Command {
         await server.close(); // else it would serve on, and hear no signal
         throw error;
       });
+      const logOptions = ['--log-format', options.logFormat, ...(options.verbose === true ? ['--verbose'] : [])];
+      const endQueue = hasQueue ? startBatchBeside(directory, logOptions, log) : undefined;
       const signal = await end;
       log('info', 'serve.ending', { signal });
       try {
+        await endQueue?.();
         await server.close();
       } catch (error) {
         log('error', 'serve.ended', { error: sentence(error) });

@@ -3,6 +3,7 @@ import { mkdirSync, realpathSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { FarmError } from '../../base/errors.ts';
+import { batchUnit } from '../../batch/unit.ts';
 import { backupUnits } from '../../farm/backup-units.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { stateDirectory } from '../../farm/config/directory.ts';
@@ -44,13 +45,14 @@ export function unitCommand(): Command {
     });
 }
 
-/** Returns the service of `farm serve`, and its socket units if wanted. Throws `unit.closed`, `unit.user`. */
+/** Returns the service of `farm serve`, its socket units if wanted, and the service of its batch queue. Throws `unit.closed`, `unit.user`. */
 function serverUnits(farm: Farm, program: readonly string[], options: UnitOptions): readonly UnitFile[] {
   const sockets = options.sockets === true ? socketUnits(farm) : [];
   const user = options.user ?? (options.sockets === true ? 'farm' : undefined);
   if (user !== undefined && options.install === true) refuseStranger(user, farm.directory);
   if (user !== undefined) refuseClosed(user, program, farm.directory);
-  return [{ name: 'farm.service', text: unitText(farm, { program, user, sockets: sockets.map(({ name }) => name) }) }, ...sockets];
+  const queue = farm.batch === undefined ? [] : [batchUnit(farm, program)];
+  return [{ name: 'farm.service', text: unitText(farm, { program, user, sockets: sockets.map(({ name }) => name) }) }, ...sockets, ...queue];
 }
 
 async function install({ directory }: Farm, units: readonly UnitFile[], options: UnitOptions): Promise<void> {

@@ -4,6 +4,7 @@ import type { Facts } from '../entry.ts';
 import { nodeIdMax } from '../map/map.ts';
 import { type MemberState, memberStates } from '../members.ts';
 import { cpusMax, readFacts, versionForm } from './facts.ts';
+import { type Hardware, readHardware } from './hardware.ts';
 import { type JobReported, readReported } from './jobs.ts';
 
 /** The resource on the farm's HTTP server that takes reports. */
@@ -77,6 +78,8 @@ export interface AgentReport {
   readonly people?: readonly number[];
   /** The first jobs whose home this node is. */
   readonly jobs?: readonly JobReported[];
+  /** Processors and memory, for the batch queue. Older agents do not tell them. */
+  readonly hardware?: Hardware;
   /** Seconds since the kernel started. */
   readonly uptime: number;
   /** The other nodes of the map: how many are in each state. */
@@ -112,6 +115,7 @@ export function readReport(value: unknown): AgentReport {
     version: word(from, 'version', versionForm),
     ...present({ failedUnits: perhaps(from, 'failedUnits', readUnits), takesJobs: perhaps(from, 'takesJobs', flag) }),
     ...present({ people: perhaps(from, 'people', (all, name) => wholes(all, name, peopleMax, 0, 2 ** 32)) }),
+    ...present({ hardware: perhaps(from, 'hardware', (all, name) => readHardware(all.get(name))) }),
     ...present({ jobs: perhaps(from, 'jobs', (all, name) => list(all, name, reportedJobsMax, readReported)) }),
   };
 }

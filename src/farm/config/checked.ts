@@ -54,6 +54,7 @@ export function checkedFarm(value: unknown, directory: string, plain: ReadonlyMa
       nfs: { processes: data.nfs.processes },
       upload: upload === undefined ? undefined : { limitBytes: upload.limit },
       backup: { ...data.backup, passwordFile: resolve(directory, data.backup.passwordFile) },
+      batch: data.batch,
       reserve: data.reserve,
       sshKeys: data.ssh_keys,
       users,

@@ -8,6 +8,7 @@ import type { Power } from '../../power/setting.ts';
 import type { Quota } from '../../tree/private/quota.ts';
 import type { Group, UserAccount } from './accounts.ts';
 import type { BackupSetting } from './backup-setting.ts';
+import type { BatchSetting } from './batch-setting.ts';
 import { bytesText, clientIdText } from './identifiers.ts';
 import type { OpenmosixSetting } from './openmosix-setting.ts';
 import type { ServerUsers } from './server-accounts.ts';
@@ -161,6 +162,8 @@ export interface Farm {
   readonly upload: { readonly limitBytes: number } | undefined;
   /** Where backups go, and how many are kept. */
   readonly backup: BackupSetting;
+  /** Settings of the batch queue; undefined if the farm has none. */
+  readonly batch: BatchSetting | undefined;
   /** Bytes that private trees leave free on the server's disk. */
   readonly reserve: number;
   /** Public keys, as in authorized_keys, that log in on nodes as root. */

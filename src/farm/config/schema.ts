@@ -10,6 +10,7 @@ import { rootAccessShape, sharedSchema, sharedShape } from './access-setting.ts'
 import { groupShape, groupsSchema, sshKeySchema, userShape, usersSchema } from './accounts.ts';
 import { bootActions } from './actions.ts';
 import { backupSchema, backupShapes } from './backup-setting.ts';
+import { batchSchema, batchShape } from './batch-setting.ts';
 import { macsSchema } from './cards-schema.ts';
 import { cardsIdentity, type FarmOption, type NodeIdentity, nameShape, nfsProcessesMax, type RelayPort } from './farm.ts';
 import { parseClientId, parseRelayId, parseUuid } from './identifiers.ts';
@@ -227,6 +228,7 @@ export const farmSchema = z.strictObject({
   nfs: nfsShape.default({}),
   upload: uploadShape.optional(),
   backup: backupSchema,
+  batch: batchSchema.optional(),
   reserve: z.union([z.literal(0), sizeSchema]).default(512 * 1024 ** 2),
   ssh_keys: z.array(sshKeySchema).default([]),
   vars: varsSchema.optional(),
@@ -258,6 +260,7 @@ export const shapes: Readonly<Record<string, z.ZodObject>> = {
   upload: uploadShape,
   'tags.*': tagSettingsShape,
   ...backupShapes,
+  batch: batchShape,
   'users.*': userShape,
   'groups.*': groupShape,
   users_from_server: serverUsersShape,

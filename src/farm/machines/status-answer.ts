@@ -2,6 +2,7 @@
 import { amount, type Fields, fields, flag, list, oneOf, perhaps, present, text, texts, whole } from '../../base/fields.ts';
 import type { MemberState } from '../../cluster/members.ts';
 import { readFacts } from '../../cluster/server-messages/facts.ts';
+import { readHardware } from '../../cluster/server-messages/hardware.ts';
 import type { ClusterWord } from './cluster-view.ts';
 import type { AgentSummary, FarmStatus, NodeStatus, Stranger } from './status.ts';
 
@@ -52,6 +53,7 @@ function readAgent(node: Fields, name: string): AgentSummary {
     ...{ uptime: amount(from, 'uptime'), system: text(from, 'system'), version: text(from, 'version') },
     counts: { unknown: count('unknown'), alive: count('alive'), suspect: count('suspect'), dead: count('dead'), left: count('left') },
     ...present({ takesJobs: perhaps(from, 'takesJobs', flag) }),
+    ...present({ hardware: perhaps(from, 'hardware', (all, key) => readHardware(all.get(key))), loggedIn: perhaps(from, 'loggedIn', whole) }),
     ...present({ failedUnits: perhaps(from, 'failedUnits', (all, units) => texts(all, units, Number.POSITIVE_INFINITY)) }),
   };
 }

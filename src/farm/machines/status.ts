@@ -12,6 +12,9 @@ export interface AgentSummary extends Pick<AgentReport, 'id' | 'load' | 'cpus' |
   readonly hostname: string;
   readonly failedUnits?: AgentReport['failedUnits'];
   readonly takesJobs?: AgentReport['takesJobs'];
+  readonly hardware?: AgentReport['hardware'];
+  /** Number of people who are logged in. */
+  readonly loggedIn?: number | undefined;
 }
 
 /** The status of one node. Times are in milliseconds since the epoch. */
@@ -101,6 +104,6 @@ function machinesOf(farm: Farm, machines: readonly SeenMachine[]): (node: Node) 
 
 function summary(report: AgentReport | undefined): AgentSummary | undefined {
   if (report === undefined) return undefined;
-  const { name: hostname, id, load, cpus, memory, uptime, system, failedUnits, takesJobs, version, counts } = report;
-  return { hostname, id, load, cpus, memory, uptime, system, failedUnits, takesJobs, version, counts };
+  const { name: hostname, id, load, cpus, memory, uptime, system, failedUnits, takesJobs, version, counts, hardware, people } = report;
+  return { hostname, id, load, cpus, memory, uptime, system, failedUnits, takesJobs, version, counts, hardware, loggedIn: people?.length };
 }

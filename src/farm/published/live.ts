@@ -128,7 +128,7 @@ export class LiveFarm {
     }
     if (bound(before) !== bound(this.current.farm)) {
       log('warn', 'config.restart', {
-        reason: 'http_port, tls, tftp, nfs, or interface or address of a network changed, or its dhcp: off',
+        reason: 'http_port, tls, tftp, nfs, batch, or interface or address of a network changed, or its dhcp: off',
         remedy: 'restart farm serve',
       });
     }
@@ -207,14 +207,15 @@ export function hearsDhcp({ name, dhcp }: Network, networks: readonly Network[])
   return dhcp !== 'off' || networks.some((other) => other.link.kind === 'relayed' && other.link.via === name && other.dhcp !== 'off');
 }
 
-/** Returns a text of all values that the sockets depend on. The server has to be restarted if the text changes. */
-function bound({ networks, httpPort, tls, tftp, nfs }: Farm): string {
+/** Returns a text of all values that the server reads only at its start. The server has to be restarted if the text changes. */
+function bound({ networks, httpPort, tls, tftp, nfs, batch }: Farm): string {
   const direct = networks.filter(({ link }) => link.kind === 'direct');
   return JSON.stringify([
     httpPort,
     tls ?? '',
     tftp,
     nfs,
+    batch !== undefined,
     direct.map((network) => [network.link.interface, network.server, network.subnet.prefix, hearsDhcp(network, networks)]),
   ]);
 }

@@ -22,6 +22,7 @@ export function templateValues(farm: Farm, key: Buffer, map: string, hostKey = (
       sshKeys: farm.sshKeys,
       map: map.trimEnd(),
       key: agentKey(key).toString('hex'),
+      ...(farm.batch === undefined ? {} : { batch: { mungeKey: mungeKey(key) } }),
     },
     vars: farmVars(farm),
     nodes: nodesValues(farm, key, hostKey),
@@ -121,6 +122,11 @@ function agentKey(key: Buffer): Buffer {
 /** Returns the nodes' secret in the form in which they read it from /etc/farm/key, and sign with it. */
 export function nodesKey(key: Buffer): Buffer {
   return Buffer.from(agentKey(key).toString('hex'), 'latin1');
+}
+
+/** Returns the text of the key with which munge signs the messages of Slurm. */
+export function mungeKey(key: Buffer): string {
+  return createHmac('sha256', key).update('munge').digest('hex');
 }
 
 /** Returns the key that signs NFS file handles. */

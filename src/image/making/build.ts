@@ -28,6 +28,8 @@ export interface BuildOptions {
   readonly recipe: string;
   /** Kernel package in place of the recipe's. */
   readonly kernel?: string | undefined;
+  /** Adds to the recipe what the farm needs beside it, such as the packages of its batch queue. */
+  readonly complete?: (recipe: Recipe) => Recipe;
   /** The farm's image key. With it, everything that nodes load is signed, and the initramfs takes nothing that is not. */
   readonly signingKey?: KeyObject | undefined;
   /** The node agent, of which a startup snapshot is made. Default: none is made. */
@@ -47,7 +49,8 @@ const hostFiles: ReadonlySet<string> = new Set(['etc/hostname', 'etc/resolv.conf
  * startup snapshot of the agent.
  */
 export async function buildImage(options: BuildOptions): Promise<BuiltImage & { readonly lacksSnapshot: string | undefined }> {
-  const recipe = withKernel(loadRecipe(options.recipe), options.kernel);
+  const written = withKernel(loadRecipe(options.recipe), options.kernel);
+  const recipe = options.complete?.(written) ?? written;
   const imageDirectory = join(resolve(options.imagesDirectory), recipe.name);
   const building = openBuildDirectory(imageDirectory);
   const { onProgress } = options;

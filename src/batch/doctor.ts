@@ -1,0 +1,79 @@
+// The checks of `farm doctor` for the batch queue: slurmctld, munge's keys and clocks, strangers, drained nodes, accounts.
+import { existsSync } from 'node:fs';
+import { FarmError } from '../base/errors.ts';
+import type { Farm } from '../farm/config/farm.ts';
+import { foldNames } from '../farm/config/host-range.ts';
+import type { Finding } from '../farm/explain/doctor.ts';
+import { accountClashes } from './accounts.ts';
+import { isOrdinary, type SlurmNode } from './node-states.ts';
+import { batchPlaces } from './places.ts';
+import { answers, slurmNodes } from './slurm.ts';
+import { slurmImages } from './slurm-image.ts';
+import { type Refusal, readTroubles, refusalLife } from './troubles.ts';
+
+const check = 'batch';
+
+function warning(says: string, remedy: string | undefined): Finding {
+  return { check, state: 'warn', says, ...(remedy === undefined ? {} : { remedy }) };
+}
+
+/** Returns no finding for a farm without a queue. */
+export async function batchFindings(farm: Farm, now: number): Promise<readonly Finding[]> {
+  if (farm.batch === undefined) return [];
+  const clashes = accountClashes(farm).map((says) => warning(says, "jobs run by number: give the user the server's name and uid in farm.yaml"));
+  try {
+    return [...(await queueFindings(farm, now)), ...clashes];
+  } catch (error) {
+    if (!(error instanceof FarmError)) throw error;
+    return [warning(error.message, error.hint), ...clashes];
+  }
+}
+
+async function queueFindings(farm: Farm, now: number): Promise<readonly Finding[]> {
+  const { nodes, release } = slurmImages(farm);
+  const { troubles } = batchPlaces(farm.directory);
+  const { failures, refusals } = readTroubles(troubles);
+  const failed = failures.map(({ step, error, hint }) => warning(`cannot ${step}: ${error.replace(/\s+/g, ' ')}`, hint));
+  // The file is there as long as the queue is served, and with it the user without whom Slurm's commands refuse to run.
+  if (!existsSync(troubles) || !(await answers(farm.directory))) {
+    return [warning('slurmctld does not run: no job can be submitted or begin', 'farm serve starts it, or: systemctl start farm-batch'), ...failed];
+  }
+  const queued = new Set(nodes.map(({ name }) => name));
+  const outside = farm.nodes.map(({ name }) => name).filter((name) => !queued.has(name));
+  const inSlurm = await slurmNodes(farm.directory);
+  const recent = refusals.filter(({ at }) => now - at < refusalLife);
+  return [
+    { check, state: 'ok', says: `slurmctld ${release.toFixed(2)} answers; nodes in the queue: ${inSlurm.length}` },
+    ...failed,
+    ...(outside.length === 0 ? [] : [warning(`${foldNames(outside)}: not in the queue, as the image has no Slurm`, 'farm image build, with its recipe')]),
+    ...refusalFindings(farm, recent),
+    ...drainedFindings(inSlurm),
+  ];
+}
+
+const refusalWords: Readonly<Record<Refusal['why'], readonly [says: string, remedy: string]>> = {
+  key: ['has another munge key', 'on the node: systemctl restart munge slurmd; farm explain NODE /etc/farm/munge.key says if a file hides the key'],
+  clock: ["its clock and the server's are more than five minutes apart, so munge refuses it", 'on both: timedatectl'],
+};
+
+function refusalFindings({ nodes }: Pick<Farm, 'nodes'>, refusals: readonly Refusal[]): readonly Finding[] {
+  const names = new Set(nodes.map(({ name }) => name));
+  const ofNodes = Object.entries(refusalWords).flatMap(([why, [says, remedy]]) => {
+    const senders = refusals.filter((refusal) => refusal.why === why && names.has(refusal.from)).map(({ from }) => from);
+    return senders.length === 0 ? [] : [warning(`${foldNames(senders)}: ${says}`, remedy)];
+  });
+  if (refusals.every(({ from }) => names.has(from))) return ofNodes;
+  const remedy = 'two farms may be in one network: give each a network of its own';
+  return [...ofNodes, warning('a machine that is no node of this farm asks its queue, and munge refuses it', remedy)];
+}
+
+function drainedFindings(nodes: readonly SlurmNode[]): readonly Finding[] {
+  const reasons = new Set(nodes.flatMap(({ reason }) => (reason === undefined || isOrdinary(reason) ? [] : [reason])));
+  return [...reasons].map((reason) => {
+    const names = foldNames(nodes.filter((node) => node.reason === reason).map(({ name }) => name));
+    return warning(
+      `${names}: takes no jobs: ${reason}`,
+      reason.includes(', and had ') ? `mend the PC, or: farm batch accept ${names}` : `scontrol show node ${names}`,
+    );
+  });
+}

@@ -1,0 +1,115 @@
+// Renders slurm.conf(5) and cgroup.conf(5) from the farm, the hardware of its nodes, and people's own files. Pure.
+import type { Hardware } from '../cluster/server-messages/hardware.ts';
+import { type Farm, type Node, serverName } from '../farm/config/farm.ts';
+import { foldNames } from '../farm/config/host-range.ts';
+import { cpusOf, hardwareOfNode, type KnownHardware } from './known-hardware.ts';
+
+/** Texts of files by their names. */
+export type Files = ReadonlyMap<string, string>;
+
+type Setting = readonly [key: string, value: string | number];
+
+/** Paths in the root of slurmctld. */
+export const savedPath = '/var/lib/slurm/slurmctld';
+export const powerPrograms = { on: '/usr/local/sbin/farm-on', off: '/usr/local/sbin/farm-off' } as const;
+
+/** The partition of all nodes. */
+const everyNode = 'all';
+
+/** Seconds that a woken node has for its boot, and that a node has to shut down before it may be woken again. */
+const bootSeconds = 600;
+const shutdownSeconds = 60;
+
+/** Returns all files of Slurm's /etc/slurm. `nodes` are those in the queue, and `own` the files of batch/conf/. */
+export function slurmFiles(farm: Farm, nodes: readonly Node[], known: KnownHardware, own: Files): Files {
+  const files = new Map(own);
+  const render = (name: string, settings: readonly Setting[], more: readonly string[] = []): void => {
+    const theirs = own.get(name);
+    if (theirs !== undefined) files.set(`own-${name}`, theirs);
+    // Slurm complains of a key that stands twice, in every command.
+    const kept = settings.filter(([key]) => !setsKey(theirs, key)).map(([key, value]) => `${key}=${value}`);
+    const head = `# Made by farm, and made anew at every change. Your own lines belong into batch/conf/${name} of the farm.`;
+    files.set(name, `${[head, ...kept, ...more, ...(theirs === undefined ? [] : [`Include own-${name}`])].join('\n')}\n`);
+  };
+  const nodeLines = nodes.map((node) => nodeLine(node, hardwareOfNode(known, node)));
+  render('slurm.conf', [...farmSettings(farm), ...powerSettings(farm)], [...nodeLines, ...partitionLines(nodes, known, own.get('slurm.conf'))]);
+  render('cgroup.conf', [
+    ['ConstrainCores', 'yes'],
+    ['ConstrainRAMSpace', 'yes'],
+  ]);
+  return files;
+}
+
+/** Returns true if a line of `text` begins with the key, and with this value if one is given. */
+function setsKey(text: string | undefined, key: string, value?: string): boolean {
+  return (text ?? '').split('\n').some((line) => {
+    const [, found = '', given] = /^\s*(\w+)\s*=\s*(\S*)/.exec(line) ?? [];
+    return found.toLowerCase() === key.toLowerCase() && (value === undefined || given === value);
+  });
+}
+
+function farmSettings(farm: Farm): readonly Setting[] {
+  return [
+    ['ClusterName', 'farm'], // not the farm's name: slurmctld refuses its saved jobs after a change of this one
+    ['SlurmctldHost', `${serverName(farm)}(${farm.networks[0]?.server})`],
+    ['SlurmctldParameters', 'enable_configless'],
+    ['CommunicationParameters', 'NoCtldInAddrAny'],
+    ['SlurmUser', 'slurm'],
+    ['StateSaveLocation', savedPath],
+    ['SlurmctldPidFile', '/run/slurmctld.pid'],
+    ['SlurmdPidFile', '/run/slurm/slurmd.pid'],
+    ['SlurmdSpoolDir', '/var/lib/slurm/slurmd'],
+    ['MailProg', '/bin/true'],
+    ['ReturnToService', 2],
+    // A requeued job keeps the output of its earlier runs, and `resumable` has time to write a checkpoint of some gigabytes.
+    ['JobFileAppend', 1],
+    ['KillWait', 120],
+    ['ProctrackType', 'proctrack/cgroup'],
+    ['TaskPlugin', 'task/cgroup,task/affinity'],
+    ['JobAcctGatherType', 'jobacct_gather/cgroup'],
+    ['SelectType', 'select/cons_tres'],
+    ['SelectTypeParameters', 'CR_Core_Memory'],
+  ];
+}
+
+function powerSettings({ batch }: Farm): readonly Setting[] {
+  if (batch?.sleepSeconds === undefined) return [];
+  return [
+    ['SuspendTime', batch.sleepSeconds],
+    ['SuspendProgram', powerPrograms.off],
+    ['SuspendTimeout', shutdownSeconds],
+    ['ResumeProgram', powerPrograms.on],
+    ['ResumeTimeout', bootSeconds],
+  ];
+}
+
+/** A node that has never booted is in the queue with the least hardware, so that its slurmd finds itself at once; it is drained until it has reported. */
+function nodeLine(node: Node, hardware: Hardware | undefined): string {
+  const { sockets = 1, cores = 1, threads = 1, memoryMiB = 1, features = [] } = hardware ?? {};
+  const processors = `Sockets=${sockets} CoresPerSocket=${cores} ThreadsPerCore=${threads}`;
+  const named = new Set([...groupsOf(node), ...features]);
+  return `NodeName=${node.name} NodeAddr=${node.address} ${processors} RealMemory=${memoryMiB} Features=${[...named].join(',')}`;
+}
+
+function groupsOf({ profile, tags }: Node): readonly string[] {
+  return [profile.name, ...tags];
+}
+
+/** Returns a partition of all nodes, and one for each profile and tag. A partition that people's own file has is left to that file. */
+function partitionLines(nodes: readonly Node[], known: KnownHardware, own: string | undefined): readonly string[] {
+  // Slurm takes the name `default` for the defaults of the partitions that follow.
+  const names = new Set([everyNode, ...nodes.flatMap(groupsOf).filter((name) => name.toLowerCase() !== 'default')]);
+  const hasOwnDefault = /^[^#\n]*\bDefault=yes/im.test(own ?? '');
+  return [...names]
+    .filter((name) => !setsKey(own, 'PartitionName', name))
+    .map((name) => {
+      const members = nodes.filter((node) => name === everyNode || groupsOf(node).includes(name));
+      const shares = members.flatMap((node) => hardwareOfNode(known, node) ?? []).map((has) => Math.floor(has.memoryMiB / cpusOf(has)));
+      return [
+        `PartitionName=${name} Nodes=${members.length === 0 ? '""' : foldNames(members.map((node) => node.name))}`,
+        // Without this a job that names no memory takes all of a node's, and with it the whole node.
+        ...(shares.length === 0 ? [] : [`DefMemPerCPU=${Math.min(...shares)}`]),
+        ...(name === everyNode && !hasOwnDefault ? ['Default=YES'] : []),
+      ].join(' ');
+    });
+}

@@ -1,0 +1,58 @@
+// farm batch: serves the batch queue, and accepts nodes that have less hardware than they had.
+
+import { realpathSync } from 'node:fs';
+import { Command, Option } from 'commander';
+import { FarmError } from '../../base/errors.ts';
+import { type LogFormat, openLog } from '../../base/log.ts';
+import { run } from '../../base/processes.ts';
+import { serveBatch } from '../../batch/controller.ts';
+import { changeKnownHardware, cpusOf } from '../../batch/known-hardware.ts';
+import { batchPlaces } from '../../batch/places.ts';
+import type { PowerOrder } from '../../batch/sleep.ts';
+import { requireBatch } from '../../farm/config/batch-setting.ts';
+import { loadFarm } from '../../farm/config/config.ts';
+import { foldNames } from '../../farm/config/host-range.ts';
+import { fetchStatus } from '../farm-status.ts';
+import { openInterrupts } from '../interrupts.ts';
+import { chosenNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
+import { farmDirectory } from '../options.ts';
+import { commandPath } from '../package.ts';
+
+export function batchCommand(): Command {
+  return new Command('batch').description('the batch queue of `batch: slurm`').addCommand(batchServe()).addCommand(batchAccept());
+}
+
+function batchServe(): Command {
+  return new Command('serve')
+    .description('run slurmctld and keep it told of the nodes, in the foreground; farm serve starts this')
+    .addOption(new Option('--log-format <format>', 'for people or for programs').choices(['pretty', 'json']).default('pretty'))
+    .option('-v, --verbose', "log more: every line of slurmctld's")
+    .action(async ({ logFormat, verbose }: { readonly logFormat: LogFormat; readonly verbose?: boolean }, command: Command) => {
+      const directory = realpathSync(farmDirectory(command));
+      const interrupts = openInterrupts(new FarmError('batch.interrupted', 'the queue was told to end'));
+      const power = async ({ order, nodes }: PowerOrder): Promise<void> => {
+        await run(process.execPath, [commandPath, '-C', directory, 'power', order, ...nodes, ...(order === 'off' ? ['--soft'] : [])]);
+      };
+      const log = openLog(logFormat, process.stdout, verbose === true ? 'debug' : 'info');
+      await serveBatch({ directory, status: () => fetchStatus(directory), power, log, signal: interrupts.signal }).finally(interrupts.close);
+    });
+}
+
+function batchAccept(): Command {
+  return withExclude(new Command('accept').description('let nodes that have lost memory or processors take jobs again, with what they have now'))
+    .argument('<nodes...>', nodesArgument)
+    .action(async (sets: string[], options: ExcludeOption, command: Command) => {
+      const directory = farmDirectory(command);
+      const farm = loadFarm(directory);
+      requireBatch(farm);
+      const nodes = chosenNodes(options, sets)(farm);
+      const reported = new Map((await fetchStatus(directory)).nodes.map(({ name, agent }) => [name, agent?.hardware]));
+      const silent = nodes.map(({ name }) => name).filter((name) => reported.get(name) === undefined);
+      if (silent.length > 0) throw new FarmError('batch.unreported', `the hardware of ${foldNames(silent)} is not reported now`, 'nodes must run: farm status');
+      await changeKnownHardware(batchPlaces(directory).hardware, nodes, ({ name }) => reported.get(name));
+      for (const { name } of nodes) {
+        const hardware = reported.get(name);
+        if (hardware !== undefined) console.log(`${name}: ${cpusOf(hardware)} processors, ${hardware.memoryMiB} MB`);
+      }
+    });
+}

@@ -1,0 +1,34 @@
+// The key `batch` of farm.yaml: the farm's batch queue, and how it treats the PCs.
+import * as z from 'zod';
+import { FarmError } from '../../base/errors.ts';
+import { parseDuration } from './quantities.ts';
+
+export interface BatchSetting {
+  /** Seconds without a job after which a node is shut down; undefined if nodes stay on. */
+  readonly sleepSeconds: number | undefined;
+  /** True if the jobs of a node go back into the queue when somebody logs in there. */
+  readonly givesWay: boolean;
+}
+
+const noTime = 'expected a time from 1s to 365d, such as 30m';
+const sleepSchema = z
+  .union([z.string(), z.number()], { error: noTime })
+  .transform((value) => parseDuration(value) ?? 0)
+  .refine((seconds) => seconds >= 1 && seconds <= 365 * 86_400, noTime);
+
+export const batchShape = z.strictObject({
+  queue: z.literal('slurm', 'expected slurm'),
+  sleep_after: sleepSchema.optional(),
+  give_way: z.boolean().default(false),
+});
+
+/** `slurm`, or `{ queue: slurm, sleep_after: 30m }`. */
+export const batchSchema = z
+  .preprocess((value) => (typeof value === 'object' ? value : { queue: value }), batchShape)
+  .transform(({ sleep_after: sleepSeconds, give_way: givesWay }): BatchSetting => ({ sleepSeconds, givesWay }));
+
+/** Throws `batch.off` for a farm without a queue. */
+export function requireBatch({ batch }: { readonly batch: BatchSetting | undefined }): BatchSetting {
+  if (batch !== undefined) return batch;
+  throw new FarmError('batch.off', 'this farm has no batch queue', 'write `batch: slurm` into farm.yaml; docs/batch.md has the rest');
+}

@@ -1,0 +1,68 @@
+// The recipes of docs/batch.md for MPI and for accounting, with an image that has their packages, and without an emulator.
+import { type ChildProcess, spawn } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { documented } from '../support/batch-jobs.ts';
+import { NativeQueue, patience } from '../support/native-queue.ts';
+
+let queue: NativeQueue;
+let database: ChildProcess | undefined;
+
+beforeAll(async () => {
+  queue = new NativeQueue('batch-recipes', ['openmpi-bin', 'libopenmpi-dev', 'gcc', 'libc6-dev', 'slurmdbd', 'mariadb-server']);
+  await queue.start();
+});
+
+afterAll(async () => {
+  database?.kill('SIGKILL');
+  await queue?.close();
+});
+
+const sum = `#include <mpi.h>
+#include <stdio.h>
+int main(int count, char **words) {
+  int rank, size;
+  long part = 0, all;
+  MPI_Init(&count, &words);
+  MPI_Comm_rank(MPI_COMM_WORLD, &rank);
+  MPI_Comm_size(MPI_COMM_WORLD, &size);
+  for (long number = 1 + rank; number <= 1000000; number += size) part += number;
+  MPI_Reduce(&part, &all, 1, MPI_LONG, MPI_SUM, 0, MPI_COMM_WORLD);
+  if (rank == 0) printf("%d ranks: %ld\\n", size, all);
+  return MPI_Finalize();
+}
+`;
+
+it('an MPI program adds a million numbers on two nodes', async () => {
+  writeFileSync(queue.home('sum.c'), sum);
+  writeFileSync(queue.home('job'), `#!/bin/sh\n${documented('n1$ mpicc').replaceAll('n1$ ', '')}`);
+  expect(await queue.ann('sbatch -Q --wait -N2 --output=sum.out job; cat sum.out')).toBe('2 ranks: 500000500000');
+});
+
+/** Stands for a Debian 13 server: the root of the image in the server's network, with the farm in /srv/lab. */
+const server = /* sh */ `set -eu
+mount -t tmpfs tmpfs /mnt
+cd /mnt
+mkdir upper scratch root
+mount -t overlay -o "lowerdir=$0/images/debian-13/current/root,upperdir=upper,workdir=scratch" overlay root
+mkdir -p root/srv/lab root/run/userdb
+mount --bind "$0" root/srv/lab
+mount --rbind /dev root/dev
+mount -t proc proc root/proc
+echo '127.0.0.1 localhost' >root/etc/hosts
+printf %s "$2" | install -o 64030 -m 0600 /dev/stdin root/etc/slurm/slurmdbd.conf
+exec chroot root sh -ec "service mariadb start; $1
+slurmdbd -D"`;
+
+it('sacct has a job that has ended', async () => {
+  const words = ['sh', '-c', server, queue.directory, documented('server# mariadb').replace('server# ', ''), documented('DbdHost')];
+  const unshare = ['unshare', '--mount', '--pid', '--fork', '--kill-child'];
+  database = spawn('nsenter', [`--net=/run/netns/${queue.space('server')}`, ...unshare, ...words], { stdio: ['ignore', 'inherit', 'inherit'] });
+  await expect.poll(() => queue.root('ss -Hltn sport = 6819'), patience).not.toBe('');
+  await queue.root('rm state/batch/slurmctld/clustername');
+  queue.addToSlurmConf(documented('AccountingStorageType'));
+  await expect.poll(() => queue.root('sacctmgr -nP show cluster format=cluster'), patience).toBe('farm');
+  await expect.poll(() => queue.root('scontrol show config'), patience).toContain('accounting_storage/slurmdbd');
+  const job = await queue.ann("sbatch --parsable --wrap 'exit 3'");
+  await expect.poll(() => queue.ann(`sacct -nPX -j ${job} -o user,state,exitcode`), patience).toBe('ann|FAILED|3:0');
+});

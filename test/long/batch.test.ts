@@ -1,0 +1,132 @@
+// The batch queue with people, urgent jobs and sleeping nodes: a real Slurm and criu from the image, without an emulator.
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { ownHardware } from '../../src/agent/machine/hardware.ts';
+import { asUser, countedOutput, countingJob, documented } from '../support/batch-jobs.ts';
+import { bothIdle, NativeQueue, patience, setInFarm } from '../support/native-queue.ts';
+
+/** Slurm lets a requeued job wait two minutes. An order for a job that has just begun is refused, which is no error. */
+const hurry = `squeue -h -r -t pending -o '%i %r' | awk '/BeginTime/ { print $1 }' | xargs -I JOB scontrol update JobId=JOB StartTime=now+2; true`;
+let hurrying: NodeJS.Timeout | undefined;
+const hardware = { ...ownHardware(), sockets: 1, cores: 1, threads: 1 };
+
+let queue: NativeQueue;
+const read = (name: string): string => (existsSync(queue.home(name)) ? readFileSync(queue.home(name), 'utf8') : '');
+const poll = <Value>(ask: () => Value) => expect.poll(ask, patience);
+
+beforeAll(async () => {
+  queue = new NativeQueue('batch-long');
+  setInFarm(queue.directory, ['batch'], { queue: 'slurm', give_way: true });
+  queue.addToSlurmConf(`MinJobAge=10\n${documented('PreemptType')}`);
+  queue.told.n1 = queue.told.n2 = { hardware };
+  await queue.start();
+  writeFileSync(queue.home('count'), countingJob);
+  hurrying = setInterval(() => void queue.root(hurry), 6000);
+});
+
+afterAll(async () => {
+  clearInterval(hurrying);
+  await queue?.close();
+});
+
+describe('a resumable job', () => {
+  it('goes on after each of two urgent jobs that have pushed it aside', async () => {
+    const job = await queue.ann('sbatch --parsable --nodelist=n1 --output=counted count');
+    for (const round of [1, 2]) {
+      const lines = read('counted').split('\n').length;
+      await poll(() => read('counted').split('\n').length).toBeGreaterThan(lines + 2);
+      expect(await queue.ann('srun -Q -p urgent -w n1 hostname')).toBe('n1');
+      await poll(() => read('counted').match(/goes on/g)?.length).toBe(round);
+    }
+    writeFileSync(queue.home('enough'), '');
+    await poll(() => queue.root(`scontrol show job ${job}`)).toMatch(/Restarts=2 .*ExitCode=7:0/);
+    const twice = [1, 2].flatMap(() => ['resumable: a checkpoint is written', 'resumable: the program goes on from its checkpoint']);
+    expect(countedOutput(read('counted'))).toEqual({ said: ['begun on n1', ...twice, 'from n1 to n1', ...asUser], isInOrder: true });
+    rmSync(queue.home('enough'));
+  });
+
+  it('begins anew, and says why, if its script has emptied its output; cancelled, it leaves no checkpoint', async () => {
+    const job = await queue.ann(`sed '$s/$/ > cut/' count | sbatch --parsable --output=told`);
+    await poll(() => read('cut')).toContain('2\n');
+    await queue.root(`scontrol requeue ${job}`);
+    await poll(() => read('told')).toContain('begins anew, because its checkpoint cannot be used: /home/ann/cut is shorter than it was');
+    await poll(() => read('cut')).toContain('2\n');
+    await queue.root(`scancel ${job}`);
+    await poll(() => readFileSync(queue.log, 'utf8')).toContain('batch.swept');
+    expect(readdirSync(join(queue.directory, 'shared/var/lib/farm/checkpoints/slurm'))).toEqual([]);
+  });
+
+  it.each([
+    ['resumable true; exit $?', '125', 'write as the last line'],
+    ['exec resumable no-such-program', '127', 'resumable: no-such-program: No such file or directory'],
+  ])('in the script `%s` ends with %s', async (script, status, said) => {
+    expect(await queue.ann(`sbatch -Q --wait --output=wrong --wrap '${script}'; echo $?`)).toBe(status);
+    expect(read('wrong')).toContain(said);
+  });
+});
+
+describe('forty jobs, while people sit down at the nodes in turn', () => {
+  const [jobs, steps] = [40, 15];
+  /** Each step takes a tenth of a second of the processor, and writes a line. */
+  const work = /* perl */ `$| = 1; for my $step (1 .. $ARGV[0]) { my $end = (times)[0] + 0.1; do { my $sum = 0; $sum += $_ for 1 .. 20_000 } while (times)[0] < $end; print "$step\\n" }`;
+
+  /** Returns the part of all steps that was not done in vain. */
+  async function usefulPart(name: string, start: string): Promise<number> {
+    writeFileSync(queue.home('work.pl'), work);
+    await queue.ann(`sbatch --array=1-${jobs} --output=${name}-%a --wrap 'exec ${start} perl work.pl ${steps}'`);
+    for (let turn = 0; turn < 100 && (await queue.root('squeue -h')) !== ''; turn++) {
+      const node = turn % 2 === 0 ? 'n1' : 'n2';
+      await delay(5000);
+      queue.told[node] = { hardware, people: [21_001] };
+      await delay(5000);
+      queue.told[node] = { hardware };
+    }
+    const outputs = Array.from({ length: jobs }, (_, index) => read(`${name}-${index + 1}`));
+    expect(outputs.filter((output) => new RegExp(`^${steps}$`, 'm').test(output))).toHaveLength(jobs);
+    const all = outputs.join('');
+    const [done = 0, requeues = 0] = [/^\d+$/gm, /DUE TO JOB REQUEUE/g].map((form) => all.match(form)?.length);
+    console.log(`${name}: ${requeues} requeues, ${done} steps for ${jobs * steps}: ${((100 * jobs * steps) / done).toFixed(1)} % useful`);
+    expect(requeues).toBeGreaterThan(0);
+    return (jobs * steps) / done;
+  }
+
+  it('do no step twice with checkpoints, and some with a plain requeue', async () => {
+    expect(await usefulPart('checkpoints', 'resumable')).toBe(1);
+    expect(await usefulPart('plain', '')).toBeLessThan(1);
+  }, 1_200_000);
+});
+
+describe('with `sleep_after`', () => {
+  const logged = (order: string): readonly string[] =>
+    [...readFileSync(queue.log, 'utf8').matchAll(new RegExp(`"order":"${order}","nodes":"(.*?)"`, 'g'))].map(([, nodes = '']) => nodes);
+
+  it('an idle node is told to shut down, but not one that somebody uses', async () => {
+    await poll(() => queue.states()).toBe(bothIdle);
+    queue.told.n1 = { hardware, people: [21_001] };
+    queue.addToSlurmConf('SuspendTimeout=5\nResumeTimeout=30\n');
+    setInFarm(queue.directory, ['batch'], { queue: 'slurm', sleep_after: '10s' });
+    await poll(() => logged('off')).toEqual(['n2']);
+    await queue.shutDown('n2');
+    await poll(() => queue.states()).toBe('n1 idle none\nn2 idle~ none');
+  });
+
+  it('a job wakes the node by Wake-on-LAN, and runs there', async () => {
+    const woken = queue.root('timeout 100 tcpdump -c 1 -n -i farm0 udp port 9 2>&1');
+    await queue.ann('sbatch --nodelist=n2 --output=woken --wrap hostname');
+    expect(await woken).toContain('UDP, length 102');
+    queue.boot('n2');
+    await poll(() => read('woken')).toBe('n2\n');
+  });
+
+  it('a node that does not boot for its job is told of, and taken back when it boots after all', async () => {
+    await poll(() => logged('off')).toEqual(['n2', 'n2']);
+    await queue.shutDown('n2');
+    await queue.ann('sbatch --nodelist=n2 --output=late --wrap hostname');
+    await poll(() => queue.doctor()).toContain('n2: takes no jobs: farm: did not boot when it was woken; farm status says leaving');
+    queue.told.n2 = { hardware, people: [21_001] };
+    queue.boot('n2');
+    await poll(() => queue.states()).toMatch(/^n2 (idle|allocated) none$/m);
+  });
+});

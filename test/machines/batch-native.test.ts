@@ -1,0 +1,78 @@
+// The batch queue in trouble, with a real Slurm from the image and without an emulator: drained nodes, wrong files, other keys, a killed server.
+import { writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { ownHardware } from '../../src/agent/machine/hardware.ts';
+import { documented } from '../support/batch-jobs.ts';
+import { command } from '../support/farm-under-test.ts';
+import { bothIdle, NativeQueue, patience } from '../support/native-queue.ts';
+
+let queue: NativeQueue;
+const states = () => expect.poll(() => queue.states(), patience);
+const doctor = () => expect.poll(() => queue.doctor(), patience);
+
+beforeAll(async () => {
+  queue = new NativeQueue('batch-native');
+  await queue.start();
+});
+
+afterAll(async () => {
+  await queue?.close();
+});
+
+describe('the queue', () => {
+  it('runs the job description of docs/batch.md', async () => {
+    writeFileSync(queue.home('job.xml'), documented('<JobDefinition'));
+    expect(await queue.ann(`id -un; ${process.execPath} '${command}' job submit job.xml`)).toMatch(/^ann\nSubmitted batch job \d+$/);
+    await expect.poll(() => queue.ann('cat factors.txt 2>&1; true'), patience).toBe('2026: 2 1013');
+  });
+
+  it('gives a user on the server an allocation', async () => {
+    expect(await queue.ann('salloc -Q -N2 srun pwd')).toBe('/home/ann\n/home/ann');
+  });
+
+  it('drains a blocked node and one that has lost memory, and takes them back', async () => {
+    const { memoryMiB } = ownHardware();
+    queue.told.n1 = { block: true };
+    queue.told.n2 = { hardware: { ...ownHardware(), memoryMiB: 900 } };
+    await states().toBe(`n1 drained farm: blocked by mosctl\nn2 drained farm: has 900 MB of memory, and had ${memoryMiB} MB`);
+    expect(await queue.doctor()).toContain('mend the PC, or: farm batch accept n2');
+    queue.told.n1 = {};
+    expect(await queue.root('farm batch accept n2')).toMatch(/^n2: \d+ processors, 900 MB$/);
+    await states().toBe(bothIdle);
+    await expect.poll(() => queue.root('sinfo -h -n n2 -o %m'), patience).toBe('900');
+  });
+
+  it("includes people's own lines, and goes on with the last good ones if a line is wrong", async () => {
+    const good = 'PartitionName=short Nodes=n1 MaxTime=5\n';
+    queue.addToSlurmConf(good);
+    await expect.poll(() => queue.root('sinfo -h -p short -o %l'), patience).toBe('5:00');
+    queue.addToSlurmConf(`${good}MaxJobCont=5\n`);
+    await doctor().toMatch(/Slurm cannot read the new one: .*MaxJobCont$.*correct the files in \S+batch\/conf$/ms);
+    expect(await queue.ann('srun -p short hostname')).toBe('n1');
+    queue.addToSlurmConf(good);
+  });
+
+  it('loses no job when the server is killed, and the doctor says meanwhile that slurmctld is stopped', async () => {
+    const running = await queue.ann("sbatch --parsable -p short --exclusive --wrap 'touch begun; until [ -e go ]; do sleep 0.2; done; echo one >> done'");
+    await queue.ann(`sbatch --dependency=afterok:${running} --wrap 'echo two >> done'`);
+    await expect.poll(() => queue.ann('ls'), patience).toContain('begun');
+    await queue.endServer('SIGKILL');
+    await doctor().toContain('slurmctld does not run');
+    writeFileSync(queue.home('go'), '');
+    queue.startServer();
+    await expect.poll(() => queue.ann('cat done 2>&1; true'), patience).toBe('one\ntwo');
+  });
+
+  it('says that a node was shut down, and the doctor names it when it comes back with another munge key', async () => {
+    await queue.shutDown('n2');
+    await states().toMatch(/^n2 drained\*? farm: was shut down$/m);
+    queue.boot('n2', { 'etc/farm/munge.key': 'x'.repeat(64) });
+    await doctor().toMatch(/^warn +batch +n2: has another munge key$/m);
+  });
+
+  it('forgets a node that is removed, and the doctor takes it for one of another farm', async () => {
+    await queue.root("sed -i '/^ *n2:/d' farm.yaml");
+    await states().toBe('n1 idle none');
+    await doctor().toMatch(/^warn +batch +a machine that is no node of this farm asks its queue/m);
+  });
+});

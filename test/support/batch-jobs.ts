@@ -1,0 +1,34 @@
+// Jobs for the tests of the batch queue.
+import { readFileSync } from 'node:fs';
+
+/**
+ * A script for sbatch whose program says once that it begins, counts until the file `enough` is there, and ends with status 7.
+ */
+export const countingJob: string = /* sh */ `#!/bin/sh
+# shellcheck disable=SC2016 # the text of another program
+exec resumable sh -c 'first=$(hostname); echo "begun on $first"; n=0; until [ -e enough ]; do n=$((n + 1)); echo "$n"; sleep 1; done; echo "from $first to $(hostname)"; id -un; grep CapPrm /proc/self/status; exit 7'
+`;
+
+/** The last lines of that job, if it has run as ann, and with none of the rights that criu has. */
+export const asUser: readonly string[] = ['ann', 'CapPrm:\t0000000000000000'];
+
+/** Returns the lines of that job's output that are neither numbers nor Slurm's, and true if no number is missing or there twice. */
+export function countedOutput(text: string): { readonly said: readonly string[]; readonly isInOrder: boolean } {
+  const lines = text.trim().split('\n');
+  const numbers = lines.filter((line) => /^\d+$/.test(line));
+  return {
+    said: lines.filter((line) => !/^(\d+$|slurmstepd)/.test(line)),
+    isInOrder: numbers.length > 0 && numbers.every((line, index) => Number(line) === index + 1),
+  };
+}
+
+/** Returns the indented block of docs/batch.md that begins with these words, or the rest of it from there. */
+export function documented(beginning: string): string {
+  const page = readFileSync(new URL('../../docs/batch.md', import.meta.url), 'utf8');
+  const at = page.indexOf(`    ${beginning}`);
+  if (at < 0) throw new Error(`docs/batch.md shows no ${beginning}`);
+  return `${page
+    .slice(at)
+    .split(/\n(?:\n| {4}\$ )/, 1)[0]
+    ?.replace(/^ {4}/gm, '')}\n`;
+}

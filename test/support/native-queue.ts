@@ -1,0 +1,220 @@
+// A farm with a real Slurm and no emulator: the server and each node are network namespaces, and nodes run in the root of the image.
+// Only the agents are stand-ins, so that a test can choose what a node reports.
+import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, vi } from 'vitest';
+import { parseDocument } from 'yaml';
+import { ownHardware } from '../../src/agent/machine/hardware.ts';
+import { builtinOverlay } from '../../src/cli/package.ts';
+import { noFlags } from '../../src/cluster/entry.ts';
+import { checkpointsPath } from '../../src/cluster/server-messages/jobs.ts';
+import type { AgentReport } from '../../src/cluster/server-messages/report.ts';
+import { sharedDirectory } from '../../src/farm/config/directory.ts';
+import { LiveFarm } from '../../src/farm/published/live.ts';
+import { ip, makeSpaces, removeSpaces } from '../interop/namespaces.ts';
+import { command, farm, makeFarm, top } from './farm-under-test.ts';
+
+const ann = { name: 'ann', uid: 21_001 } as const;
+
+/** Makes a farm with `batch: slurm`, the user ann, a shared /home and the nodes n1 and n2. Its image has Slurm and `packages`; later runs use it again. */
+export function makeBatchFarm(name: string, packages: readonly string[] = []): string {
+  const batchImages = join(top, '.farm', ['batch-images', ...packages].join('+'));
+  const directory = makeFarm(name);
+  rmSync(join(directory, 'images'));
+  mkdirSync(batchImages, { recursive: true });
+  symlinkSync(batchImages, join(directory, 'images'));
+  setInFarm(directory, ['batch'], 'slurm');
+  setInFarm(directory, ['users'], { [ann.name]: { uid: ann.uid } });
+  setInFarm(directory, ['profiles', 'default', 'shared'], ['/home']);
+  farm(directory, 'add-node', '52:54:00:ba:00:01', '52:54:00:ba:00:02');
+  const recipe = parseDocument(readFileSync(join(top, 'images', 'debian-13.yaml'), 'utf8'));
+  for (const each of packages) recipe.addIn(['packages'], each);
+  writeFileSync(join(directory, 'debian-13.yaml'), String(recipe));
+  if (!existsSync(join(batchImages, 'debian-13', 'current'))) farm(directory, 'image', 'build', join(directory, 'debian-13.yaml'));
+  return directory;
+}
+
+export function setInFarm(directory: string, path: readonly string[], value: unknown): void {
+  const config = join(directory, 'farm.yaml');
+  const text = parseDocument(readFileSync(config, 'utf8'));
+  text.setIn(path, value);
+  writeFileSync(config, String(text));
+}
+
+/** Returns the arguments of `sh` that run a line on the server as ann, in her home, with Slurm's commands of the farm. */
+export function asAnn(directory: string, line: string): readonly string[] {
+  // The directories above a checkout may be closed to others: she may pass them.
+  const passing = '--inh-caps=+dac_read_search --ambient-caps=+dac_read_search';
+  const script = `cd "$0/shared/home/ann" && PATH="$0/batch/bin:$PATH" HOME=/home/ann exec setpriv --reuid=${ann.uid} --regid=${ann.uid} --clear-groups ${passing} sh -c "$1"`;
+  return ['-c', script, directory, line];
+}
+
+export const patience = { timeout: 120_000, interval: 500 } as const;
+export const bothIdle = 'n1 idle none\nn2 idle none';
+
+const ids = { n1: 1, n2: 2 } as const;
+export type NativeNode = keyof typeof ids;
+
+/** Slurm without systemd and without controllers of cgroups, which this machine may keep for itself. */
+const withoutSystemd = {
+  'cgroup.conf': 'CgroupPlugin=cgroup/v2\nIgnoreSystemd=yes\n',
+  'slurm.conf': 'TaskPlugin=task/none\nJobAcctGatherType=jobacct_gather/none\n',
+};
+
+export class NativeQueue {
+  readonly directory: string;
+  readonly log: string;
+  /** The parts of each node's reports that differ from those of a quiet node with this machine's hardware. */
+  readonly told: Record<NativeNode, Partial<AgentReport> & { readonly block?: boolean }> = { n1: {}, n2: {} };
+  private readonly prefix = `fq${process.pid}`;
+  private readonly cgroup: string;
+  private readonly nodes = new Map<NativeNode, { readonly child: ChildProcess; readonly reporter: NodeJS.Timeout }>();
+  private server: ChildProcess | undefined;
+
+  constructor(name: string, packages: readonly string[] = []) {
+    this.directory = makeBatchFarm(name, packages);
+    this.log = join(this.directory, 'serve.log');
+    this.cgroup = join(execFileSync('findmnt', ['-nfo', 'TARGET', '-t', 'cgroup2'], { encoding: 'utf8' }).trim(), this.prefix);
+    mkdirSync(join(this.directory, 'batch', 'conf'), { recursive: true });
+    writeFileSync(join(this.directory, 'batch', 'conf', 'cgroup.conf'), withoutSystemd['cgroup.conf']);
+    this.addToSlurmConf('');
+    for (const path of [checkpointsPath, '/home']) mkdirSync(sharedDirectory(this.directory, path), { recursive: true });
+    makeSpaces(['server', ...Object.keys(ids)].map((each) => this.space(each)));
+    const server = ['-n', this.space('server')];
+    ip(...server, 'link', 'add', 'farm0', 'up', 'type', 'bridge');
+    ip(...server, 'address', 'add', '10.11.0.1/24', 'broadcast', '+', 'dev', 'farm0');
+    for (const [node, id] of Object.entries(ids)) {
+      ip(...server, 'link', 'add', node, 'up', 'master', 'farm0', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', this.space(node));
+      ip('-n', this.space(node), 'address', 'add', `10.11.0.1${id}/24`, 'dev', 'eth0');
+      ip('-n', this.space(node), 'link', 'set', 'eth0', 'up');
+    }
+  }
+
+  /** Writes batch/conf/slurm.conf with these lines, in place of those of the last call. */
+  addToSlurmConf(lines: string): void {
+    writeFileSync(join(this.directory, 'batch', 'conf', 'slurm.conf'), `${withoutSystemd['slurm.conf']}${lines}`);
+  }
+
+  /** Returns the path on the server of a file in ann's home. */
+  home(name: string): string {
+    return join(sharedDirectory(this.directory, '/home'), ann.name, name);
+  }
+
+  space(name: string): string {
+    return `${this.prefix}-${name}`;
+  }
+
+  startServer(): void {
+    const out = openSync(this.log, 'a');
+    const words = [process.execPath, command, '-C', this.directory, 'serve', '--only', 'http', '--log-format', 'json'];
+    this.server = spawn('nsenter', [`--net=/run/netns/${this.space('server')}`, ...words], { stdio: ['ignore', out, out] });
+  }
+
+  async endServer(signal: NodeJS.Signals): Promise<void> {
+    await end(this.server, signal);
+  }
+
+  /** Starts a node. `files` replace what the overlays give it. */
+  boot(node: NativeNode, files: Readonly<Record<string, string>> = {}): void {
+    const root = join(this.directory, '.nodes', node);
+    rmSync(root, { recursive: true, force: true });
+    const { overlay } = new LiveFarm({ directory: this.directory, builtinOverlay, programFiles: [], log: () => {} }).published;
+    for (const { path, body, mode } of overlay.filter((file) => !basename(file.path).includes('$$'))) {
+      mkdirSync(dirname(join(root, path)), { recursive: true });
+      if (body.kind === 'symlink') symlinkSync(body.target, join(root, path));
+      else if (body.kind === 'bytes') writeFileSync(join(root, path), files[path] ?? body.bytes, { mode });
+    }
+    const cgroup = join(this.cgroup, node);
+    if (existsSync(cgroup)) removeCgroup(cgroup);
+    mkdirSync(cgroup, { recursive: true });
+    const unshare = ['unshare', '--mount', '--pid', '--uts', '--fork', '--kill-child'];
+    const inCgroup = ['sh', '-c', 'echo 0 >"$0/cgroup.procs" && exec unshare --cgroup "$@"', cgroup];
+    const words = [`--net=/run/netns/${this.space(node)}`, ...unshare, ...inCgroup, join(top, 'test/support/slurm-node.sh'), this.directory, node, root];
+    const out = openSync(`${root}.log`, 'a');
+    const child = spawn('nsenter', words, { stdio: ['ignore', out, out] });
+    this.nodes.set(node, { child, reporter: setInterval(() => void this.report(node, 'up'), 1000) });
+  }
+
+  /** Ends a node, whose agent says goodbye. */
+  async shutDown(node: NativeNode): Promise<void> {
+    const { child, reporter } = this.nodes.get(node) ?? {};
+    this.nodes.delete(node);
+    clearInterval(reporter);
+    await end(child, 'SIGKILL');
+    await vi.waitFor(() => expect(readFileSync(join(this.cgroup, node, 'cgroup.events'), 'utf8')).toContain('populated 0'), patience);
+    await this.reported;
+    await this.report(node, 'leaving');
+  }
+
+  private reported: Promise<unknown> = Promise.resolve();
+
+  /** Sends a report after those before it. A server that is not running loses it, as it would that of an agent. */
+  private report(node: NativeNode, stage: AgentReport['stage']): Promise<unknown> {
+    const { block = false, ...told } = this.told[node];
+    const id = ids[node];
+    const facts = { flags: { ...noFlags, block }, guests: 0, version: '1', speed: 1, cpus: 1, measures: undefined };
+    const report: AgentReport = {
+      ...{ name: node, id, incarnation: 1, stage, system: 'running', uptime: 1, load: 0, cpus: 1, memory: { total: 1, available: 1 }, version: '1' },
+      ...{ counts: { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 }, members: [], seen: [{ id, state: 'alive', age: 0, facts }] },
+      ...{ hardware: ownHardware(), people: [], ...told },
+    };
+    const curl = ['curl', '--silent', '--noproxy', '*', '--max-time', '5', '--data-binary', JSON.stringify(report), 'http://10.11.0.1/agent/report'];
+    this.reported = this.reported.then(() => Promise.allSettled([this.inside(node, curl)]));
+    return this.reported;
+  }
+
+  private async inside(name: string, words: readonly string[]): Promise<string> {
+    const { stdout } = await promisify(execFile)('nsenter', [`--net=/run/netns/${this.space(name)}`, ...words], { timeout: 180_000 });
+    return stdout.trim();
+  }
+
+  /** Runs a line on the server as ann, and returns its output. */
+  ann(line: string): Promise<string> {
+    return this.inside('server', ['sh', ...asAnn(this.directory, line)]);
+  }
+
+  /** Runs a line on the server as root, in the farm's directory, with `farm` and Slurm's commands. */
+  root(line: string): Promise<string> {
+    return this.inside('server', ['sh', '-c', `cd "$0" && PATH="$0/batch/bin:$1:$PATH" && { ${line}\n}`, this.directory, dirname(command)]);
+  }
+
+  /** Returns the name, state and reason of each node, as sinfo has them. */
+  states(): Promise<string> {
+    return this.root("sinfo -h -N -p all -o '%N %T %E' 2>&1 || true");
+  }
+
+  /** Returns the lines of `farm doctor` about the queue. */
+  doctor(): Promise<string> {
+    return this.root('farm doctor | grep batch');
+  }
+
+  /** Starts the server and both nodes, and waits until they are idle. */
+  async start(): Promise<void> {
+    this.startServer();
+    for (const node of ['n1', 'n2'] as const) this.boot(node);
+    // Nodes have 1 MB until Slurm is told their hardware, and commands may fail while it is told.
+    await vi.waitFor(async () => expect(await this.root('sinfo -h -N -p all -o %m')).toMatch(/^\d\d+\n\d\d+$/), patience);
+    await vi.waitFor(async () => expect(await this.states()).toBe(bothIdle), patience);
+  }
+
+  async close(): Promise<void> {
+    for (const node of [...this.nodes.keys()]) await this.shutDown(node);
+    await this.endServer('SIGTERM');
+    removeSpaces(['server', ...Object.keys(ids)].map((each) => this.space(each)));
+    if (existsSync(this.cgroup)) removeCgroup(this.cgroup);
+  }
+}
+
+async function end(child: ChildProcess | undefined, signal: NodeJS.Signals): Promise<void> {
+  if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
+  child.kill(signal);
+  await once(child, 'exit');
+}
+
+function removeCgroup(path: string): void {
+  for (const entry of readdirSync(path, { withFileTypes: true })) if (entry.isDirectory()) removeCgroup(join(path, entry.name));
+  rmdirSync(path);
+}
