@@ -74,7 +74,8 @@ async function takeTurn(lock: string): Promise<void> {
   for (let waited = 0; ; waited += pause) {
     const holder = takeLock(lock);
     if (holder === undefined) return;
-    if (waited >= endPatience) throw new FarmError('batch.running', `${holder} serves the queue of this farm already`, 'end it first, or look at it with: farm doctor');
+    if (waited >= endPatience)
+      throw new FarmError('batch.running', `${holder} serves the queue of this farm already`, 'end it first, or look at it with: farm doctor');
     await delay(pause);
   }
 }
