@@ -2,12 +2,17 @@
 # A node with 512 MB of memory runs it.
 suite: trixie
 
+# from: classroom             another recipe, by name or path: this one adds to its lists and files, and replaces its other keys
 # base: packages              default; or busybox: a static busybox, on which packages are unpacked, not installed (see minimal.yaml)
 # distribution: debian        default; or ubuntu
 # mirror: http://ftp.de.debian.org/debian     default: the Debian mirror this server uses itself, else deb.debian.org
 # security: http://mirror.lan/debian-security  a copy of the archive of security fixes, or none; default: the distribution's own, on the internet
 # components: [main, non-free-firmware]      default: main; the other for firmware-bnx2 and the like (docs/images.md)
 # keyring: ./site-archive-keyring.gpg         the mirror's keys; default: those of the distribution, in /usr/share/keyrings
+# language: de_DE             or server, for the language of the machine that builds the image; default: C, which is English
+# translations: [libreoffice-l10n]   packages that are installed with the language at the end of their names, if the archive has them
+# keyboard: ch(fr)            the layout of desktops, or server; default: us
+# timezone: Europe/Berlin     or server; default: UTC
 
 # Every time stamp in the image is at most this old, so that the same packages give the same bytes (SOURCE_DATE_EPOCH).
 epoch: 2026-01-01T00:00:00Z
@@ -27,6 +32,7 @@ packages:
   - criu         # moves jobs from node to node (docs/decisions/jobs.md)
   - systemd-timesyncd   # takes the time from the server
   - netbase      # mount.nfs looks tcp up in its /etc/protocols
+  - openssh-server   # for farm ssh and farm cp
 
 # Unpacked, not installed: a node boots with farm's initramfs, not with one built by the package's scripts. Others are linux-image-cloud-amd64,
 # smaller, for virtual machines; linux-image-rt-amd64; or a version, such as linux-image-6.12.90+deb13-amd64.
@@ -62,6 +68,12 @@ files:
   /etc/systemd/system/apt-daily.timer: { link: /dev/null }
   /etc/systemd/system/apt-daily-upgrade.timer: { link: /dev/null }
   /etc/systemd/system/dpkg-db-backup.timer: { link: /dev/null }
+
+  # The first connection starts sshd, so that a boot does not wait for it. Its host key comes from the server.
+  /etc/systemd/system/multi-user.target.wants/ssh.service: { link: /dev/null }
+  /etc/systemd/system/sockets.target.wants/ssh.socket: { link: /usr/lib/systemd/system/ssh.socket }
+  /etc/systemd/system/sshd-keygen.service: { link: /dev/null }
+  /etc/systemd/system-generators/systemd-ssh-generator: { link: /dev/null }
 
   # pNFS over block devices, which a diskless node has none of.
   /etc/systemd/system/nfs-blkmap.service: { link: /dev/null }

@@ -5,6 +5,7 @@ import { FarmError } from '../base/errors.ts';
 import { withSlurm } from '../batch/slurm-image.ts';
 import { loadFarm } from '../farm/config/config.ts';
 import { imagesDirectory } from '../farm/config/directory.ts';
+import { recipeIn } from '../farm/images/own-recipes.ts';
 import { imageKeyFile } from '../farm/node-files.ts';
 import { plainPrograms, snapshotName } from '../image/agent-snapshot.ts';
 import { squashfsFile } from '../image/built.ts';
@@ -26,7 +27,7 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
   try {
     const image = await buildImage({
       imagesDirectory: imagesDirectory(farm),
-      recipe,
+      recipe: recipeIn(farm, recipe),
       kernel,
       ...(batch === undefined ? {} : { complete: withSlurm }),
       ...(signingKey === undefined ? {} : { signingKey }),

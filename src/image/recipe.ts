@@ -3,10 +3,11 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import * as z from 'zod';
-import { complaintsOf, inWords, nearest } from '../base/complaints.ts';
+import { type Complaint, complaintsOf, inWords, nearest } from '../base/complaints.ts';
 import { FarmError, systemCode } from '../base/errors.ts';
 import { type Checked, readYaml } from '../base/yaml-file.ts';
 import { type ModuleChoice, type ModuleClassName, moduleClasses } from './formats/modules.ts';
+import { type Locale, localeFiles, localeForms, resolveLocale } from './locale.ts';
 import { type Distribution, distributions } from './mirror.ts';
 import { quickStartFiles } from './quick-start.ts';
 import type { RecipeFile } from './recipe-file.ts';
@@ -34,11 +35,16 @@ export interface Recipe {
   /** The kernel modules that the initramfs has. */
   readonly modules: ModuleChoice;
   readonly exclude: readonly string[];
+  readonly locale: Locale;
+  /** Names of packages of translations, without the language at their end. */
+  readonly translations: readonly string[];
   readonly files: readonly RecipeFile[];
 }
 
 /** Directory of the recipes that farm brings, and of the files of the initramfs. */
 export const imagesSource = fileURLToPath(new URL('../../images/', import.meta.url));
+
+export const imageNameForm: RegExp = /^[a-z0-9][a-z0-9.-]*$/;
 
 // Package names follow Debian policy 5.6.1, with apt's `name=version` and `name/suite`.
 const packageSchema = z.string().regex(/^[a-z0-9][a-z0-9.+-]+([=/][A-Za-z0-9.+:~-]+)?$/, 'expected the name of a Debian package');
@@ -55,28 +61,41 @@ const fileSchema = z.union(
 const classNames = Object.keys(moduleClasses) as [ModuleClassName, ...ModuleClassName[]];
 const suiteSchema = z.string().regex(/^[a-z][a-z0-9-]*$/, 'expected the code name of a release, such as trixie or noble');
 const noSecurity = 'expected none, or the address of security fixes, such as http://deb.debian.org/debian-security';
-const recipeSchema = z
-  .strictObject({
-    base: z.enum(['packages', 'busybox']).default('packages'),
-    distribution: z.enum(Object.keys(distributions) as [Distribution, ...Distribution[]]).default('debian'),
-    suite: suiteSchema,
-    mirror: z.url({ protocol: /^https?$/, error: 'expected the address of a mirror, such as http://deb.debian.org/debian' }).optional(),
-    security: z.union([z.literal('none'), z.url({ protocol: /^https?$/, error: noSecurity })], noSecurity).optional(),
-    components: z.array(z.string().regex(/^[a-z][a-z0-9-]*$/, 'expected a component of the archive, such as non-free-firmware')).default([]),
-    keyring: z.string().min(1).optional(),
-    epoch: z.iso.datetime({ offset: true, error: 'expected a time such as 2026-01-01T00:00:00Z' }).transform((text) => Math.floor(Date.parse(text) / 1000)),
-    packages: z.array(packageSchema),
-    kernel: packageSchema.optional(),
-    modules: z.union([z.literal('all'), z.array(z.enum(classNames))], { error: moduleComplaint }),
-    exclude: z.array(z.string().startsWith('/', 'expected a pattern that starts with /')).default([]),
-    start: z.enum(['everything', 'needed'], 'expected everything or needed').default('everything'),
-    files: z.record(pathSchema, fileSchema).default({}),
-  })
-  .refine(({ base, exclude }) => base === 'packages' || exclude.length === 0, {
-    path: ['exclude'],
-    error: 'packages on base: busybox are unpacked whole, so nothing can be excluded',
-  });
-type RecipeText = z.output<typeof recipeSchema>;
+const ofServerOr = (form: RegExp, example: string) => {
+  const expected = `expected server, or ${example}`;
+  return z
+    .string(expected)
+    .refine((text) => text === 'server' || form.test(text), expected)
+    .optional();
+};
+const keysSchema = z.strictObject({
+  from: z.string().min(1).optional(),
+  base: z.enum(['packages', 'busybox']).optional(),
+  distribution: z.enum(Object.keys(distributions) as [Distribution, ...Distribution[]]).optional(),
+  suite: suiteSchema,
+  mirror: z.url({ protocol: /^https?$/, error: 'expected the address of a mirror, such as http://deb.debian.org/debian' }).optional(),
+  security: z.union([z.literal('none'), z.url({ protocol: /^https?$/, error: noSecurity })], noSecurity).optional(),
+  components: z.array(z.string().regex(/^[a-z][a-z0-9-]*$/, 'expected a component of the archive, such as non-free-firmware')).default([]),
+  keyring: z.string().min(1).optional(),
+  epoch: z.iso.datetime({ offset: true, error: 'expected a time such as 2026-01-01T00:00:00Z' }).transform((text) => Math.floor(Date.parse(text) / 1000)),
+  packages: z.array(packageSchema),
+  kernel: packageSchema.optional(),
+  modules: z.union([z.literal('all'), z.array(z.enum(classNames))], { error: moduleComplaint }),
+  exclude: z.array(z.string().startsWith('/', 'expected a pattern that starts with /')).default([]),
+  start: z.enum(['everything', 'needed'], 'expected everything or needed').optional(),
+  language: ofServerOr(localeForms.language, 'a language with its country, such as de_DE'),
+  keyboard: ofServerOr(localeForms.keyboard, 'a layout such as de or ch(fr)'),
+  timezone: ofServerOr(localeForms.timezone, 'a zone such as Europe/Berlin'),
+  translations: z
+    .array(z.string().regex(/^[a-z0-9][a-z0-9.+-]+$/, 'expected the name of a package without its language, such as libreoffice-l10n'))
+    .default([]),
+  files: z.record(pathSchema, fileSchema).default({}),
+});
+/** A recipe with `from` needs no other key. */
+const additionSchema = keysSchema.partial({ suite: true, epoch: true, packages: true, modules: true });
+
+/** The keys of a recipe together with those of the recipes that it is made from, with their files read. */
+type Keys = Omit<z.output<typeof keysSchema>, 'files'> & { readonly files: readonly RecipeFile[] };
 
 /** Complains of a wrong module class by its name. zod itself would only complain that the last alternative of the union does not fit. */
 function moduleComplaint({ input }: { readonly input?: unknown }): string {
@@ -101,45 +120,91 @@ export function recipeNames(): readonly string[] {
 
 /** Reads one of farm's recipes by its name, or any recipe by its path, which has a slash or ends in `.yaml`. Throws `FarmError` `recipe.*`. */
 export function loadRecipe(nameOrPath: string): Recipe {
-  const isPath = nameOrPath.includes('/') || nameOrPath.endsWith('.yaml');
-  const path = isPath ? resolve(nameOrPath) : join(imagesSource, `${nameOrPath}.yaml`);
+  const { text, path } = findRecipe(nameOrPath, '.');
+  return parseRecipe(text, path);
+}
+
+export function isRecipePath(nameOrPath: string): boolean {
+  return nameOrPath.includes('/') || nameOrPath.endsWith('.yaml');
+}
+
+function findRecipe(nameOrPath: string, directory: string): { readonly text: string; readonly path: string } {
+  const isPath = isRecipePath(nameOrPath);
+  const path = isPath ? resolve(directory, nameOrPath) : join(imagesSource, `${nameOrPath}.yaml`);
   const guess = isPath ? '' : nearest(nameOrPath, recipeNames());
   const hint = isPath
     ? 'correct the path, or give the name of one of the recipes that farm brings'
     : `there are: ${recipeNames().join(', ')}; or give the path of your own`;
-  return parseRecipe(read(path, 'recipe.missing', `there is no recipe ${isPath ? path : `${nameOrPath}${guess}`}`, hint).toString(), path);
+  return { text: read(path, 'recipe.missing', `there is no recipe ${isPath ? path : `${nameOrPath}${guess}`}`, hint).toString(), path };
 }
 
 /** Reads the text of the recipe `path`. Files that the recipe names as `source` lie beside it. Throws `FarmError` `recipe.*`. */
 export function parseRecipe(text: string, path: string): Recipe {
   const name = basename(path, '.yaml');
-  if (!/^[a-z0-9][a-z0-9.-]*$/.test(name)) {
+  if (!imageNameForm.test(name)) {
     throw new FarmError('recipe.invalid', `${path}: "${name}" cannot be an image's name`, 'rename the file: small letters, digits, dots and hyphens');
   }
-  const yaml = readYaml(text, path, (value): Checked<RecipeText> => {
-    const parsed = recipeSchema.safeParse(value, { error: inWords });
-    return parsed.success ? parsed : { complaints: complaintsOf(parsed.error.issues, keysAt) };
-  });
-  if (yaml.kind !== 'data') {
-    throw new FarmError('recipe.invalid', yaml.message, "correct the recipe; images/debian-13.yaml is an example with every key's meaning");
-  }
-  const { files, kernel, keyring, start, ...recipe } = yaml.data;
-  const own = Object.entries(files).map(([at, file]) => recipeFile(at, file, path));
-  const brought = start === 'needed' ? quickStartFiles(imagesSource) : [];
+  const { from: _, base = 'packages', distribution = 'debian', start, language, keyboard, timezone, ...keys } = readKeys(text, path, []);
+  const locale = resolveLocale({ language, keyboard, timezone });
   return {
-    ...recipe,
+    ...keys,
     name,
-    kernel: kernel ?? distributions[recipe.distribution].kernel,
-    keyring: keyring === undefined ? undefined : resolve(dirname(path), keyring),
-    mirror: recipe.mirror?.replace(/\/$/, ''),
-    security: recipe.security?.replace(/\/$/, ''),
-    files: [...brought.filter((file) => !own.some((other) => other.path === file.path)), ...own],
+    base,
+    distribution,
+    locale,
+    kernel: keys.kernel ?? distributions[distribution].kernel,
+    keyring: keys.keyring,
+    mirror: keys.mirror?.replace(/\/$/, ''),
+    security: keys.security?.replace(/\/$/, ''),
+    files: laidOver(laidOver(start === 'needed' ? quickStartFiles(imagesSource) : [], keys.files), localeFiles(locale)),
   };
+}
+
+/** Reads a recipe and those that it is made from. `makes` are the paths of the recipes that are made from this one. */
+function readKeys(text: string, path: string, makes: readonly string[]): Keys {
+  if (makes.includes(path)) throw new FarmError('recipe.invalid', `${path} is made from itself`, `correct from: in ${makes.at(-1)}`);
+  const yaml = readYaml(text, path, (value): Checked<Keys> => {
+    const hasFrom = typeof value === 'object' && value !== null && 'from' in value;
+    const parsed = (hasFrom ? additionSchema : keysSchema).safeParse(value, { error: inWords });
+    if (!parsed.success) return { complaints: complaintsOf(parsed.error.issues, keysAt) };
+    const { from, keyring, files, ...written } = parsed.data;
+    const own = {
+      ...written,
+      ...(keyring === undefined ? {} : { keyring: resolve(dirname(path), keyring) }),
+      files: Object.entries(files).map(([at, file]) => recipeFile(at, file, path)),
+    };
+    const below = from === undefined ? undefined : findRecipe(from, dirname(path));
+    // Without `from`, the schema has demanded the keys that every recipe needs.
+    const keys = below === undefined ? (own as Keys) : joined(readKeys(below.text, below.path, [...makes, path]), own);
+    const complaints = keys.base === 'busybox' ? busyboxComplaints(keys) : [];
+    return complaints.length > 0 ? { complaints } : { data: keys };
+  });
+  if (yaml.kind === 'data') return yaml.data;
+  throw new FarmError('recipe.invalid', yaml.message, "correct the recipe; images/debian-13.yaml is an example with every key's meaning");
+}
+
+/** Adds the lists and files of `own` to those of `below`. Its other keys take the place of those below. */
+function joined(below: Keys, own: Pick<Keys, 'files'> & Omit<z.output<typeof additionSchema>, 'files'>): Keys {
+  const both = (key: 'packages' | 'components' | 'exclude' | 'translations') => ({ [key]: [...new Set([...below[key], ...(own[key] ?? [])])] });
+  const lists = { ...both('packages'), ...both('components'), ...both('exclude'), ...both('translations') };
+  return Object.assign({}, below, own, lists, { files: laidOver(below.files, own.files) });
+}
+
+function laidOver(below: readonly RecipeFile[], above: readonly RecipeFile[]): readonly RecipeFile[] {
+  return [...below.filter((file) => !above.some((other) => other.path === file.path)), ...above];
+}
+
+function busyboxComplaints(keys: Keys): readonly Complaint[] {
+  const settings = (['language', 'keyboard', 'timezone'] as const).filter((key) => keys[key] !== undefined);
+  return [
+    ...(keys.exclude.length > 0 ? [{ path: ['exclude'], message: 'packages on base: busybox are unpacked whole, so nothing can be excluded' }] : []),
+    ...settings.map((key) => ({ path: [key], message: `base: busybox has no ${key} to set` })),
+  ];
 }
 
 /** Returns the keys that the map at `path` may have. They are known for the outermost map only: the schema of a file lists its keys in its own message. */
 function keysAt(path: readonly PropertyKey[]): readonly string[] {
-  return path.length === 0 ? Object.keys(recipeSchema.shape) : [];
+  return path.length === 0 ? Object.keys(keysSchema.shape) : [];
 }
 
 function recipeFile(at: string, file: z.infer<typeof fileSchema>, recipe: string): RecipeFile {

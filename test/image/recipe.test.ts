@@ -39,6 +39,8 @@ files:
 `;
     expect(parseRecipe(text, join(directory, 'small.yaml'))).toEqual({
       name: 'small',
+      locale: {},
+      translations: [],
       base: 'packages',
       distribution: 'debian',
       suite: 'trixie',
@@ -140,7 +142,7 @@ files:
     expect(() => loadRecipe('debian-99')).toThrow(
       expect.objectContaining({
         message: 'there is no recipe debian-99 (did you mean debian-12?)',
-        hint: expect.stringMatching(/^there are: debian-12, debian-13, minimal, ubuntu-24\.04;/),
+        hint: expect.stringMatching(/^there are: classroom, debian-12, debian-13, minimal, ubuntu-24\.04;/),
       }),
     );
     expect(() => loadRecipe(join(directory, 'none.yaml'))).toThrow(`there is no recipe ${directory}/none.yaml`);

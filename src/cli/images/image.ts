@@ -7,18 +7,21 @@ import { imageDiff, imageVerify } from './image-check.ts';
 import { imageExec, imageShell } from './image-enter.ts';
 import { imageImport } from './image-import.ts';
 import { imageList } from './image-list.ts';
+import { imageRecipe } from './image-recipe.ts';
 
 export function imageCommand(): Command {
   const build = new Command('build')
     .description('build an image and make it current; nodes get it at their next boot')
-    .argument('[recipe]', "one of farm's recipes, or the path of your own", 'debian-13')
+    .argument('[recipe]', "the name of one of farm's recipes or of your own, or a path", 'debian-13')
     .option('--kernel <package>', "another kernel package than the recipe's")
     .option('--sign', "sign it with the farm's image key, made if there is none; with a key every later build is signed")
     .action(async (recipe: string, { sign = false, kernel }: { sign?: boolean; kernel?: string }, command: Command) => {
       await buildWithProgress(farmDirectory(command), recipe, sign, kernel);
+      console.log('next: farm doctor; nodes whose profile names this image get it at their next start');
     });
   const command = new Command('image').description('the root file systems that nodes boot').addCommand(build);
   const parts = [
+    imageRecipe(),
     imageImport(),
     imageList(),
     imageUse(),

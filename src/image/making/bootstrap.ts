@@ -12,6 +12,8 @@ import { loaderPackages } from '../boot/loader-packages.ts';
 import { isSystemError, saysNoRoom } from '../failure.ts';
 import { distributions, hostMirror, sourceLines } from '../mirror.ts';
 import type { Recipe } from '../recipe.ts';
+import { aptFailure } from './apt-failure.ts';
+import { localeArguments } from './locale-arguments.ts';
 
 /**
  * Directory in the tar for files that belong beside the root: `kernel/`, `busybox/`, and each loader's package, as dpkg-deb unpacks them, and the list
@@ -159,19 +161,18 @@ export async function bootstrap<T>(recipe: Recipe, options: BootstrapOptions, co
   if (status.status === 'rejected') throw status.reason;
   // A wrong tar is a consequence if mmdebstrap failed first, and the cause if its pipe was closed.
   if (result.status === 'rejected' && (result.reason instanceof FarmError || isSystemError(result.reason))) throw result.reason;
-  if (status.value !== '0') {
-    const kernels = complaints
-      .find((line) => line.startsWith(kernelsMark))
-      ?.slice(kernelsMark.length)
-      .trim()
-      .split(' ');
-    if (kernels !== undefined) throw noSuchKernel(recipe.suite, recipe.kernel, kernels);
-    if (isFull) complaints.push('No space left on device');
-    const call = args.filter((arg) => !arg.includes('\n')).join(' ');
-    throw new FarmError('program.failed', `mmdebstrap ended with ${status.value}:\n  ${complaints.join('\n  ')}`, `the call was: mmdebstrap ${call}`);
-  }
+  if (status.value !== '0') throw failure(recipe, args, status.value, isFull ? [...complaints, 'No space left on device'] : complaints);
   if (result.status === 'rejected') throw result.reason;
   return result.value;
+}
+
+/** Returns the error for an mmdebstrap that has ended with `status`. */
+function failure(recipe: Recipe, args: readonly string[], status: string, complaints: readonly string[]): FarmError {
+  const kernels = complaints.find((line) => line.startsWith(kernelsMark))?.slice(kernelsMark.length);
+  if (kernels !== undefined) return noSuchKernel(recipe.suite, recipe.kernel, kernels.trim().split(' '));
+  const known = complaints.some(saysNoRoom) ? undefined : aptFailure(complaints, recipe.suite);
+  const call = args.filter((arg) => !arg.includes('\n')).join(' ');
+  return known ?? new FarmError('program.failed', `mmdebstrap ended with ${status}:\n  ${complaints.join('\n  ')}`, `the call was: mmdebstrap ${call}`);
 }
 
 /**
@@ -204,6 +205,7 @@ function bootstrapArguments(recipe: Recipe, mode: 'root' | 'unshare'): string[] 
     '--aptopt=APT::Install-Recommends "false"',
     '--dpkgopt=force-unsafe-io', // an interrupted build leaves nothing behind, so dpkg need not wait for the disk after each file
     ...recipe.exclude.map((pattern) => `--dpkgopt=path-exclude=${pattern}`),
+    ...localeArguments(recipe),
     ...(base === 'busybox' ? [`--setup-hook=${mergedUsr}`] : []),
     `--extract-hook=kernel='${kernel}'\n${kernelHook}`,
     // mmdebstrap runs no customize hooks if nothing is installed.

@@ -1,0 +1,101 @@
+# A desktop for schools: Xfce, Firefox, LibreOffice and programs to learn with. People log in with their names of `users` in farm.yaml.
+# debian-13.yaml explains the keys. For a recipe of your own: farm image recipe NAME --from classroom --add PACKAGE...
+from: debian-13
+
+components: [main, non-free-firmware]
+
+language: server
+keyboard: server
+timezone: server
+translations: [firefox-esr-l10n, libreoffice-l10n, hunspell]
+
+packages:
+  # Screen, keyboard, mouse and sound. Radeon cards show nothing without their firmware.
+  - xserver-xorg-core
+  - xserver-xorg-input-libinput
+  - xserver-xorg-video-fbdev
+  - xserver-xorg-video-vesa
+  - x11-xserver-utils
+  - firmware-amd-graphics
+  - pulseaudio
+  - pavucontrol
+
+  # Swap in compressed memory: a PC of 1 GB has no disk to swap to.
+  - systemd-zram-generator
+
+  # Logging in, and the right to switch the PC off.
+  - lightdm
+  - lightdm-gtk-greeter
+  - libpam-systemd
+  - dbus-user-session
+  - polkitd
+
+  # The desktop. gvfs and thunar-volman open USB sticks.
+  - xfce4-session
+  - xfce4-panel
+  - xfce4-settings
+  - xfce4-appfinder
+  - xfce4-pulseaudio-plugin
+  - xfce4-terminal
+  - xfdesktop4
+  - xfwm4
+  - thunar
+  - thunar-volman
+  - gvfs
+  - xdg-user-dirs
+  - adwaita-icon-theme
+  - tango-icon-theme
+  - librsvg2-common
+  - fonts-dejavu-core
+  - fonts-liberation
+
+  # Programs for every day.
+  - firefox-esr
+  - ca-certificates
+  - libreoffice-writer
+  - libreoffice-calc
+  - libreoffice-impress
+  - libreoffice-gtk3
+  - mousepad
+  - ristretto
+  - galculator
+
+  # Programs to learn with: games for ages 2 to 10, painting, arithmetic, Python.
+  - gcompris-qt
+  - tuxpaint
+  - tuxmath
+  - thonny
+
+files:
+  /etc/xdg/xfce4/panel/default.xml: { source: classroom/panel.xml }
+
+  # Without shadows and transparency, which old graphics cards draw slowly; and with one workspace, so that no window gets lost.
+  /etc/xdg/xfce4/xfconf/xfce-perchannel-xml/xfwm4.xml:
+    content: |
+      <?xml version="1.0" encoding="UTF-8"?>
+      <channel name="xfwm4" version="1.0">
+        <property name="general" type="empty">
+          <property name="use_compositing" type="bool" value="false"/>
+          <property name="workspace_count" type="int" value="1"/>
+        </property>
+      </channel>
+
+  /etc/lightdm/lightdm-gtk-greeter.conf.d/farm.conf:
+    content: |
+      [greeter]
+      background=/usr/share/backgrounds/xfce/xfce-blue.jpg
+
+  # The caches of graphics and browser would lie in the home, and so cross the network twice. Pupils are not asked to sign up anywhere.
+  /etc/environment: { content: "MESA_SHADER_CACHE_DISABLE=true\n" }
+  /etc/firefox-esr/farm.js:
+    content: |
+      pref("browser.cache.disk.enable", false);
+      pref("browser.aboutwelcome.enabled", false);
+      pref("datareporting.policy.dataSubmissionEnabled", false);
+
+  # A PC that sleeps drops out of the cluster.
+  /etc/systemd/sleep.conf.d/farm.conf:
+    content: |
+      [Sleep]
+      AllowSuspend=no
+      AllowHibernation=no

@@ -1,0 +1,59 @@
+// The recipes that people keep in the farm's directory, as NAME.yaml: finds them by name, and writes them for `farm image recipe`.
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname, join, relative, resolve } from 'node:path';
+import { isSeq, parseDocument } from 'yaml';
+import { FarmError } from '../../base/errors.ts';
+import { imageNameForm, isPackageName, isRecipePath, loadRecipe, parseRecipe, recipeNames } from '../../image/recipe.ts';
+import { configFile } from '../config/directory.ts';
+import { replaceFile } from '../edit/edit-config.ts';
+
+/** Returns the path of the farm's own recipe of this name, if there is one and farm brings none of that name. Other words come back unchanged. */
+export function recipeIn(directory: string, word: string): string {
+  const path = join(directory, `${word}.yaml`);
+  return isRecipePath(word) || isReserved(word) || !existsSync(path) ? word : path;
+}
+
+function isReserved(name: string): boolean {
+  return `${name}.yaml` === configFile || recipeNames().includes(name);
+}
+
+/** Makes the recipe `name`, or adds to it, and returns its path. Throws `recipe.*`, and has then changed nothing. */
+export function writeOwnRecipe(directory: string, name: string, from: string | undefined, packages: readonly string[]): string {
+  if (!imageNameForm.test(name) || isRecipePath(name) || isReserved(name)) {
+    const taken = ['farm', ...recipeNames()].join(', ');
+    throw new FarmError(
+      'recipe.invalid',
+      `${JSON.stringify(name)} cannot be a recipe's name`,
+      `use small letters, digits, dots and hyphens, and none of ${taken}`,
+    );
+  }
+  const wrong = packages.find((each) => !isPackageName(each));
+  if (wrong !== undefined) {
+    throw new FarmError(
+      'recipe.invalid',
+      `${JSON.stringify(wrong)} is no name of a Debian package`,
+      'apt-cache search WORD finds packages; put blanks between them',
+    );
+  }
+  const path = resolve(directory, `${name}.yaml`);
+  const exists = existsSync(path);
+  if (exists && from !== undefined) throw new FarmError('recipe.invalid', `${path} exists already`, 'leave out --from to add packages to it');
+  if (exists) loadRecipe(path);
+  const document = parseDocument(exists ? readFileSync(path, 'utf8') : firstText(path, from ?? 'debian-13'));
+  for (const each of packages) {
+    const list = document.get('packages');
+    if (!isSeq(list)) document.set('packages', document.createNode([each]));
+    else if (!list.toJSON().includes(each)) list.add(document.createNode(each));
+  }
+  const text = document.toString({ lineWidth: 0 });
+  parseRecipe(text, path);
+  replaceFile(path, text);
+  return path;
+}
+
+function firstText(path: string, from: string): string {
+  const found = recipeIn(dirname(path), from);
+  const document = parseDocument("# A recipe of this farm. farm's images/debian-13.yaml explains every key.\nfrom: none\n");
+  document.set('from', isRecipePath(found) ? `./${relative(dirname(path), resolve(found))}` : found);
+  return String(document);
+}
