@@ -10,6 +10,7 @@ import { giveWay } from './giving-way.ts';
 import { notReady, tellNoJobs } from './home/no-jobs.ts';
 import { startHpc } from './hpc/server.ts';
 import { hpcSource } from './hpc-source.ts';
+import { linkSpeed } from './machine/link-speed.ts';
 import { loggedIn } from './machine/people.ts';
 import { takePrecedence } from './machine/precedence.ts';
 import { hardware, openSampler } from './machine/sample.ts';
@@ -205,7 +206,7 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
     }
   }
 
-  function currentReport({ id }: Self): AgentReport {
+  function currentReport({ id, address }: Self): AgentReport {
     const table = membership?.table;
     if (table === undefined) throw new FarmError('agent.apart', 'this node is in no cluster');
     const { word, failedUnits } = system;
@@ -215,6 +216,7 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
       stage,
       system: word,
       failedUnits,
+      linkSpeed: linkSpeed(address),
       takesJobs: peers?.migration !== undefined,
       people: loggedIn(),
       jobs: peers?.migration?.reportedJobs() ?? [],

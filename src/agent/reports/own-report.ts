@@ -7,7 +7,10 @@ import { ownHardware } from '../machine/hardware.ts';
 import { uptime } from '../machine/sample.ts';
 
 /** The parts of a report that only the agent knows. */
-export type OwnPart = Pick<AgentReport, 'name' | 'id' | 'stage' | 'system' | 'failedUnits' | 'takesJobs' | 'people' | 'jobs' | 'cpus' | 'version'>;
+export type OwnPart = Pick<
+  AgentReport,
+  'name' | 'id' | 'stage' | 'system' | 'failedUnits' | 'linkSpeed' | 'takesJobs' | 'people' | 'jobs' | 'cpus' | 'version'
+>;
 
 /** Returns a function that composes the next report. Each report goes on with the members that the last one had no room for. */
 export function reportComposer(now: () => number): (own: OwnPart, measures: Measures | undefined, table: MemberTable) => AgentReport {

@@ -72,6 +72,8 @@ export interface AgentReport {
   readonly system: string;
   /** Names of failed units, at most 16. Agents of older images do not tell them. */
   readonly failedUnits?: readonly string[];
+  /** Speed of the node's network card in Mbit/s, if card and agent tell it. */
+  readonly linkSpeed?: number | undefined;
   /** True once the agent has started all that jobs need. Older agents do not tell it. */
   readonly takesJobs?: boolean;
   /** User ids of the people who are logged in. Older agents tell neither these nor their jobs. */
@@ -90,6 +92,11 @@ export interface AgentReport {
   readonly seen: readonly SeenMember[];
   /** The agent's version. */
   readonly version: string;
+}
+
+/** Returns the words for a card that runs below a gigabit, as it does on a cable with a broken wire; undefined for any other. */
+export function slowLink({ linkSpeed }: Pick<AgentReport, 'linkSpeed'>): string | undefined {
+  return linkSpeed !== undefined && linkSpeed < 1000 ? `network at only ${linkSpeed} Mbit/s` : undefined;
 }
 
 /** Copies the fields of a report. Throws `WireError` `shape`; fields that no report has are left out. */
@@ -114,6 +121,7 @@ export function readReport(value: unknown): AgentReport {
     seen: list(from, 'seen', seenMax, readSeen),
     version: word(from, 'version', versionForm),
     ...present({ failedUnits: perhaps(from, 'failedUnits', readUnits), takesJobs: perhaps(from, 'takesJobs', flag) }),
+    ...present({ linkSpeed: perhaps(from, 'linkSpeed', whole) }),
     ...present({ people: perhaps(from, 'people', (all, name) => wholes(all, name, peopleMax, 0, 2 ** 32)) }),
     ...present({ hardware: perhaps(from, 'hardware', (all, name) => readHardware(all.get(name))) }),
     ...present({ jobs: perhaps(from, 'jobs', (all, name) => list(all, name, reportedJobsMax, readReported)) }),

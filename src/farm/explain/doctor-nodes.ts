@@ -1,4 +1,5 @@
 // Names the nodes that need somebody, with the remedy: for `farm doctor` and for the page. Pure.
+import { slowLink } from '../../cluster/server-messages/report.ts';
 import { foldNames } from '../config/host-range.ts';
 import type { NodeStatus } from '../machines/status.ts';
 import type { Finding } from './doctor.ts';
@@ -33,6 +34,9 @@ function troubleOf({ stage, detail = '', since = 0, agent }: NodeStatus, now: nu
     const likely = stage === 'kernel' ? 'the image may lack the driver or the firmware of its network card' : 'a firewall may close the NFS port';
     return { says: `the boot has stood at the stage ${stage} for more than ${stuckMinutes} minutes`, remedy: `look at the screen of the PC: ${likely}` };
   }
-  const [unit, ...more] = stage === 'up' ? (agent?.failedUnits ?? []) : [];
-  return unit === undefined ? undefined : { says: `failed units: ${[unit, ...more].join(', ')}`, remedy: `on the node: systemctl status ${unit}` };
+  if (stage !== 'up' || agent === undefined) return undefined;
+  const [unit, ...more] = agent.failedUnits ?? [];
+  if (unit !== undefined) return { says: `failed units: ${[unit, ...more].join(', ')}`, remedy: `on the node: systemctl status ${unit}` };
+  const slow = slowLink(agent);
+  return slow === undefined ? undefined : { says: slow, remedy: 'if card and switch can do a gigabit, try another cable or another port' };
 }

@@ -9,7 +9,7 @@ import type { HttpAnswer } from '../../boot/http/answers.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
 import { orderKey } from '../../cluster/key.ts';
 import { decodeResults } from '../../cluster/server-messages/orders.ts';
-import { type AgentReport, readReport } from '../../cluster/server-messages/report.ts';
+import { type AgentReport, readReport, slowLink } from '../../cluster/server-messages/report.ts';
 import type { DhcpExchange } from '../../dhcp/exchange.ts';
 import { startsFromMedium } from '../../dhcp/pxe.ts';
 import type { NfsEvent } from '../../nfs/exports.ts';
@@ -192,8 +192,10 @@ export class Sightings {
 }
 
 /** Writes what a node's agent says of its system: `degraded, agent 0.1.0, failed: home.mount`. */
-function systemText({ system, version, failedUnits = [] }: AgentReport): string {
+function systemText(report: AgentReport): string {
+  const { system, version, failedUnits = [] } = report;
+  const slow = slowLink(report);
   const names = failedUnits.slice(0, namedMax).map((name) => (name.length > nameMax ? `${name.slice(0, nameMax)}...` : name));
   const failed = names.length === 0 ? '' : `, failed: ${names.join(', ')}${failedUnits.length > namedMax ? ' and more' : ''}`;
-  return `${system}, agent ${version}${failed}`;
+  return `${system}, agent ${version}${slow === undefined ? '' : `, ${slow}`}${failed}`;
 }

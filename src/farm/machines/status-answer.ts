@@ -52,7 +52,7 @@ function readAgent(node: Fields, name: string): AgentSummary {
     memory: { total: amount(memory, 'total'), available: amount(memory, 'available') },
     ...{ uptime: amount(from, 'uptime'), system: text(from, 'system'), version: text(from, 'version') },
     counts: { unknown: count('unknown'), alive: count('alive'), suspect: count('suspect'), dead: count('dead'), left: count('left') },
-    ...present({ takesJobs: perhaps(from, 'takesJobs', flag) }),
+    ...present({ takesJobs: perhaps(from, 'takesJobs', flag), linkSpeed: perhaps(from, 'linkSpeed', whole) }),
     ...present({ hardware: perhaps(from, 'hardware', (all, key) => readHardware(all.get(key))), loggedIn: perhaps(from, 'loggedIn', whole) }),
     ...present({ failedUnits: perhaps(from, 'failedUnits', (all, units) => texts(all, units, Number.POSITIVE_INFINITY)) }),
   };

@@ -11,6 +11,7 @@ import { isSilent, type SeenMachine } from './observed.ts';
 export interface AgentSummary extends Pick<AgentReport, 'id' | 'load' | 'cpus' | 'memory' | 'uptime' | 'system' | 'version' | 'counts'> {
   readonly hostname: string;
   readonly failedUnits?: AgentReport['failedUnits'];
+  readonly linkSpeed?: AgentReport['linkSpeed'];
   readonly takesJobs?: AgentReport['takesJobs'];
   readonly hardware?: AgentReport['hardware'];
   /** Number of people who are logged in. */
@@ -104,6 +105,6 @@ function machinesOf(farm: Farm, machines: readonly SeenMachine[]): (node: Node) 
 
 function summary(report: AgentReport | undefined): AgentSummary | undefined {
   if (report === undefined) return undefined;
-  const { name: hostname, id, load, cpus, memory, uptime, system, failedUnits, takesJobs, version, counts, hardware, people } = report;
-  return { hostname, id, load, cpus, memory, uptime, system, failedUnits, takesJobs, version, counts, hardware, loggedIn: people?.length };
+  const { name: hostname, id, load, cpus, memory, uptime, system, failedUnits, linkSpeed, takesJobs, version, counts, hardware, people } = report;
+  return { hostname, id, load, cpus, memory, uptime, system, failedUnits, linkSpeed, takesJobs, version, counts, hardware, loggedIn: people?.length };
 }

@@ -38,6 +38,8 @@ it.each<[string, object, string]>([
     { system: 'degraded', failedUnits: ['a.mount', 'b.mount', 'c.mount', 'd.mount'] },
     'degraded, agent 0.1.0, failed: a.mount, b.mount, c.mount and more',
   ],
+  ['with a gigabit card', { system: 'running', linkSpeed: 1000 }, 'running, agent 0.1.0'],
+  ['with a card that has fallen back', { system: 'running', linkSpeed: 100 }, 'running, agent 0.1.0, network at only 100 Mbit/s'],
   ['with a long one', { system: 'degraded', failedUnits: [long] }, `degraded, agent 0.1.0, failed: ${'x'.repeat(50)}...`],
 ])('an agent %s', (_what, told, detail) => {
   const counts = { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 };
