@@ -1,5 +1,7 @@
 // Runs other programs to their end, and returns their output or a clear error.
 import { spawn } from 'node:child_process';
+import { accessSync, constants } from 'node:fs';
+import { delimiter, join } from 'node:path';
 import { FarmError, systemCode } from './errors.ts';
 
 export interface RunOptions {
@@ -13,6 +15,19 @@ export interface RunOptions {
 
 /** Lines of a failed program's stderr that are quoted: enough for its reason, not its whole log. */
 const quotedLines = 8;
+
+/** Returns true if a directory of PATH has the program. */
+export function isInstalled(program: string): boolean {
+  const { PATH = '' } = process.env;
+  return PATH.split(delimiter).some((directory) => {
+    try {
+      accessSync(join(directory, program), constants.X_OK);
+      return true;
+    } catch {
+      return false;
+    }
+  });
+}
 
 /** Runs `command` and returns its stdout. Throws `FarmError` `program.missing` or `program.failed`, or the signal's reason. */
 export async function run(command: string, args: readonly string[], options: RunOptions = {}): Promise<Buffer> {

@@ -32,6 +32,8 @@ export interface MachineOptions {
   readonly firmware: Firmware;
   /** Boot ROM; by default `card`, or with UEFI and `virtio-net-pci` `none`, because a ROM's iPXE would take the place of EDK2's own network boot. */
   readonly rom?: Rom;
+  /** True for a screen, a keyboard and a mouse, which a VNC viewer reaches. */
+  readonly screen?: boolean;
 }
 
 export type MachinePlan = Required<Omit<MachineOptions, 'processor'>> & Pick<MachineOptions, 'processor'>;
@@ -78,7 +80,7 @@ function cardOf({ firmware, card }: MachineOptions): { readonly card: Card; read
 export function planMachines(machines: readonly MachineOptions[]): MachinePlan[] {
   const seen = new Set<string>();
   return machines.map((machine) => {
-    const plan = { memoryMiB: 512, cpus: 1, ...cardOf(machine), ...machine };
+    const plan = { memoryMiB: 512, cpus: 1, screen: false, ...cardOf(machine), ...machine };
     const least = leastMemoryMiB[plan.firmware];
     if (!/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/.test(plan.name)) {
       throw new FarmError('lab.machine', `"${plan.name}" cannot be a machine's name in the lab`, 'use letters, digits, dots and dashes, 63 at most');
@@ -112,6 +114,7 @@ export const machineSchema: z.ZodType<MachinePlan> = z.object({
   card: z.enum(cards),
   firmware: z.enum(firmwares),
   rom: z.custom<Rom>((value) => value === 'card' || value === 'none' || (typeof value === 'string' && value.startsWith('/'))),
+  screen: z.boolean().default(false),
 });
 
 const planSchema: z.ZodType<LabPlan> = z.object({

@@ -1,10 +1,10 @@
 // Makes the namespaces that a lab lives in (unshare(1), nsenter(1)).
 // Nothing in a lab reaches the host's network, and everything in it ends with its first process.
-import { accessSync, constants, existsSync, readlinkSync } from 'node:fs';
+import { existsSync, readlinkSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { FarmError, sentence, systemCode } from '../base/errors.ts';
-import { run } from '../base/processes.ts';
+import { isInstalled, run } from '../base/processes.ts';
 import type { Card } from './lab-plan.ts';
 
 const tunDevice = '/dev/net/tun';
@@ -20,18 +20,6 @@ const programs = [
 /** Directories in which distributions put the boot ROMs of QEMU's network cards (`qemu-system-x86_64 -L help`). */
 const romDirectories = ['/usr/lib/ipxe/qemu', '/usr/share/qemu', '/usr/share/ipxe/qemu', '/usr/share/ipxe', '/usr/local/share/qemu'];
 const roms: Readonly<Record<Card, string>> = { e1000: 'efi-e1000.rom', 'virtio-net-pci': 'efi-virtio.rom' };
-
-function installed(program: string): boolean {
-  const { PATH = '' } = process.env;
-  return PATH.split(delimiter).some((directory) => {
-    try {
-      accessSync(join(directory, program), constants.X_OK);
-      return true;
-    } catch {
-      return false;
-    }
-  });
-}
 
 async function requireTun(): Promise<void> {
   try {
@@ -52,8 +40,8 @@ const common = ['--net', '--pid', '--mount', '--mount-proc', '--fork', '--kill-c
  */
 export async function requireNamespaces(cards: readonly Card[]): Promise<readonly string[]> {
   if (process.platform !== 'linux') throw new FarmError('lab.platform', 'the lab needs Linux', 'run it on the server of the farm, or in a virtual machine');
-  const packages = new Set<string>(programs.filter(([program]) => !installed(program)).map(([, from]) => from));
-  const missing = programs.filter(([program]) => !installed(program)).map(([program]) => program as string);
+  const packages = new Set<string>(programs.filter(([program]) => !isInstalled(program)).map(([, from]) => from));
+  const missing = programs.filter(([program]) => !isInstalled(program)).map(([program]) => program as string);
   for (const rom of new Set(cards.map((card) => roms[card]))) {
     if (romDirectories.some((directory) => existsSync(join(directory, rom)))) continue;
     missing.push(`${rom} (the network card's boot ROM)`);
@@ -87,10 +75,15 @@ export async function requireNamespaces(cards: readonly Card[]): Promise<readonl
  */
 export function enterCommand(pid: number, directory: string, command: string, args: readonly string[]): [string, string[]] {
   const namespaces = `/proc/${pid}/ns`;
+  const rest = [`--mount=${namespaces}/mnt`, `--pid=${namespaces}/pid_for_children`];
+  // Entering a mount namespace moves to its root, so the shell goes back to the caller's directory.
+  return ['nsenter', [...networkOptions(pid), ...rest, '--', 'sh', '-c', /* sh */ 'cd "$0" && exec "$@"', directory, command, ...args]];
+}
+
+/** Returns the options of nsenter(1) for the lab's network alone. nsenter then becomes the program, so that signals reach it. */
+export function networkOptions(pid: number): readonly string[] {
+  const namespaces = `/proc/${pid}/ns`;
   const foreign = readlinkSync(`${namespaces}/user`) !== readlinkSync('/proc/self/ns/user');
   // nsenter with --user alone would drop groups, which a user namespace made without root forbids (user_namespaces(7), setgroups).
-  const user = foreign ? [`--user=${namespaces}/user`, '--preserve-credentials'] : [];
-  const rest = [`--net=${namespaces}/net`, `--mount=${namespaces}/mnt`, `--pid=${namespaces}/pid_for_children`];
-  // Entering a mount namespace moves to its root, so the shell goes back to the caller's directory.
-  return ['nsenter', [...user, ...rest, '--', 'sh', '-c', /* sh */ 'cd "$0" && exec "$@"', directory, command, ...args]];
+  return [...(foreign ? [`--user=${namespaces}/user`, '--preserve-credentials'] : []), `--net=${namespaces}/net`];
 }

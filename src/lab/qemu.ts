@@ -12,6 +12,8 @@ export interface QemuPaths {
   readonly log: string;
   /** Unix socket of a QMP monitor for other programs. */
   readonly monitor: string;
+  /** Unix socket of the VNC server of a machine with a screen. */
+  readonly screen: string;
   /** File with the machine's own UEFI variables; a BIOS machine has none. */
   readonly variables: string;
 }
@@ -46,6 +48,7 @@ export function qemuArguments(machine: MachinePlan, tap: string, paths: QemuPath
     ['-m', String(machine.memoryMiB)],
     ['-nodefaults', '-no-user-config'],
     ['-display', 'none'],
+    machine.screen ? ['-device', 'VGA', '-device', 'qemu-xhci', '-device', 'usb-tablet', '-vnc', `unix:${value(paths.screen)}`] : [],
     ['-netdev', `tap,id=net0,ifname=${tap},script=no,downscript=no`],
     ['-device', `${machine.card},netdev=net0,mac=${machine.mac}${rom(machine)}`],
     ['-chardev', `socket,id=console,path=${value(paths.serial)},server=on,wait=off,logfile=${value(paths.log)},logappend=on`],

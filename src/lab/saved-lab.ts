@@ -29,7 +29,7 @@ const savedSchema: z.ZodType<SavedLab> = z.object({
 
 /** Returns QEMU's arguments for these machines, without paths. A farm that builds machines otherwise cannot use the memory of these. */
 export function hardwareOf(machines: readonly MachinePlan[]): string {
-  const paths = { serial: '', log: '', monitor: '', variables: '' };
+  const paths = { serial: '', log: '', monitor: '', screen: '', variables: '' };
   return machines.map((machine) => qemuArguments(machine, '', paths).join(' ')).join('\n');
 }
 

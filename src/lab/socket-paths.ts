@@ -10,12 +10,18 @@ const linkName = 'sockets';
 export interface MachineSockets {
   readonly serial: string;
   readonly monitor: string;
+  readonly screen: string;
   /** Path for the FIFO through which the machine's memory is saved and loaded. */
   readonly memory: string;
 }
 
 export function machineSockets(sockets: string, name: string): MachineSockets {
-  return { serial: join(sockets, `${name}.serial`), monitor: join(sockets, `${name}.qmp`), memory: join(sockets, `${name}.memory`) };
+  return {
+    serial: join(sockets, `${name}.serial`),
+    monitor: join(sockets, `${name}.qmp`),
+    screen: join(sockets, `${name}.vnc`),
+    memory: join(sockets, `${name}.memory`),
+  };
 }
 
 export function controlSocket(sockets: string): string {

@@ -6,13 +6,13 @@ import { networkCommands } from '../../src/lab/network.ts';
 import { qemuArguments } from '../../src/lab/qemu.ts';
 
 const n1 = { name: 'n1', mac: mac('52:54:00:12:34:56'), firmware: 'bios' } as const;
-const paths = { serial: '/l/n1.serial', log: '/l/n1.console.log', monitor: '/l/n1.qmp', variables: '/l/n1.vars.fd' };
+const paths = { serial: '/l/n1.serial', log: '/l/n1.console.log', screen: '/s/n1.vnc', monitor: '/l/n1.qmp', variables: '/l/n1.vars.fd' };
 const valuesIn = (args: readonly string[]) => (option: string) => args.filter((_, index) => args[index - 1] === option);
 const network = (name: string) => ({ interface: name, address: { address: ipv4('10.11.0.1'), prefix: 24 } });
 
 describe('a machine of the lab', () => {
   test('has 512 MiB, one processor and an e1000 with its ROM unless told otherwise', () => {
-    expect(planMachines([n1])).toEqual([{ ...n1, memoryMiB: 512, cpus: 1, card: 'e1000', rom: 'card' }]);
+    expect(planMachines([n1])).toEqual([{ ...n1, screen: false, memoryMiB: 512, cpus: 1, card: 'e1000', rom: 'card' }]);
   });
 
   test.each([
@@ -77,7 +77,7 @@ describe('a machine of the lab', () => {
 
   test('escapes a comma in the farm’s path, which QEMU would take for its own', () => {
     const [plan] = planMachines([n1]);
-    const args = qemuArguments(plan!, 'labtap0', { serial: '/a,b/s', log: '/a,b/l', monitor: '/a,b/m', variables: '/a,b/v' });
+    const args = qemuArguments(plan!, 'labtap0', { serial: '/a,b/s', log: '/a,b/l', screen: '', monitor: '/a,b/m', variables: '/a,b/v' });
     expect(args).toContain('socket,id=console,path=/a,,b/s,server=on,wait=off,logfile=/a,,b/l,logappend=on');
     expect(args).toContain('unix:/a,,b/m,server=on,wait=off');
   });

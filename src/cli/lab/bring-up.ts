@@ -8,6 +8,7 @@ import { cardsOf, type Farm } from '../../farm/config/farm.ts';
 import { addNodes } from '../../farm/edit/add-nodes.ts';
 import { type Lab, labKernelArgs, startLab } from '../../lab/lab.ts';
 import type { Card, Firmware, Rom, ServeCommand } from '../../lab/lab-plan.ts';
+import { findSocketDirectory, machineSockets } from '../../lab/socket-paths.ts';
 import { commandName, commandPath } from '../package.ts';
 import { table } from '../text.ts';
 
@@ -17,6 +18,7 @@ export interface LabChoice {
   readonly card?: Card;
   readonly firmware?: Firmware;
   readonly rom?: Rom;
+  readonly screen?: boolean;
   /** True if the lab goes on running when this command ends. */
   readonly keep: boolean;
   readonly signal?: AbortSignal;
@@ -85,4 +87,10 @@ export function howToLook(directory: string, lab: Lab): string {
     [`  tail -f ${lab.serveLog}`, 'what the server does'],
     [`  ${farm} lab down`, 'take everything down'],
   ]);
+}
+
+/** Lists the commands that show the screens of a lab's machines. */
+export function howToSee({ directory, machines }: Lab): string {
+  const sockets = findSocketDirectory(directory) ?? directory;
+  return table(machines.map((name) => [`  vncviewer ${machineSockets(sockets, name).screen}`, `the screen of ${name}, with the viewer of TigerVNC`]));
 }

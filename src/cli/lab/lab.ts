@@ -10,7 +10,7 @@ import { type Card, type Firmware, firmwares, type Rom } from '../../lab/lab-pla
 import { farmDirectory, numberArgument } from '../options.ts';
 import { commandName } from '../package.ts';
 import { table } from '../text.ts';
-import { bringUp, howToLook, serveCommand } from './bring-up.ts';
+import { bringUp, howToLook, howToSee, serveCommand } from './bring-up.ts';
 import { resumeLab, saveLab } from './save.ts';
 
 export function labCommand(): Command {
@@ -26,12 +26,14 @@ export function labCommand(): Command {
         .addOption(new Option('--card <model>', 'network card of each machine').choices(['e1000', 'virtio-net-pci']))
         .addOption(new Option('--firmware <kind>', 'what each machine is switched on into').choices(firmwares).default('bios'))
         .option('--rom <file>', "another boot ROM on the card than QEMU's own, or none", romArgument)
+        .option('--screen', 'give each machine a screen, a keyboard and a mouse, for a VNC viewer')
         .action(async (machines: number | undefined, options: UpOptions, command: Command) => {
           const farm = directory(command);
           const { memory, ...choice } = options;
           const lab = await bringUp(farm, machines, { memoryMiB: memory, ...choice, keep: true });
           console.log(`${lab.machines.length} machines are switched on: ${lab.machines.join(' ')}`);
           console.log(howToLook(farm, lab));
+          if (choice.screen === true) console.log(howToSee(lab));
         }),
     )
     .addCommand(
@@ -113,6 +115,7 @@ interface UpOptions {
   readonly card?: Card;
   readonly firmware: Firmware;
   readonly rom?: Rom;
+  readonly screen?: boolean;
 }
 
 function romArgument(text: string): Rom {

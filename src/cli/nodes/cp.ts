@@ -4,6 +4,7 @@ import { Command } from 'commander';
 import { loadFarm } from '../../farm/config/config.ts';
 import { copyCall, nodeDirectory, readCopy } from '../../farm/ssh/copy-files.ts';
 import { type KnownHosts, withKnownHosts } from '../../farm/ssh/known-hosts.ts';
+import { reachingCall } from '../../farm/ssh/reach.ts';
 import { foldOutputs, type NodeOutput, runOnNodes, type SshLine, unreachable } from '../../farm/ssh/ssh.ts';
 import { chosenNodes, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
@@ -36,7 +37,8 @@ export function cpCommand(): Command {
       await withKnownHosts(directory, nodes, async (knownHosts) => {
         const places = copy.kind === 'from' ? nodes.map((node) => nodeDirectory(copy, node)) : [];
         const made = places.filter((place) => mkdirSync(place, { recursive: true }) !== undefined);
-        const ends = await untilEnded((signal) => runOnNodes(nodes, copyCall(copy, { user, knownHosts }, recursive), parallel, keep, signal));
+        const call = reachingCall(directory, user, knownHosts, (login) => copyCall(copy, login, recursive));
+        const ends = await untilEnded((signal) => runOnNodes(nodes, call, parallel, keep, signal));
         for (const place of made) if (readdirSync(place).length === 0) rmdirSync(place);
         const outputs = ends.map((end): NodeOutput => ({ ...end, lines: lines.get(end.node) ?? [] }));
         if (options.json === true) console.log(JSON.stringify(outputs, undefined, 2));

@@ -2,6 +2,7 @@
 import { Command } from 'commander';
 import { loadFarm } from '../../farm/config/config.ts';
 import { type KnownHosts, withKnownHosts } from '../../farm/ssh/known-hosts.ts';
+import { reachingCall } from '../../farm/ssh/reach.ts';
 import { foldOutputs, type NodeOutput, runOnNodes, type SshLine, sshCall, unreachable } from '../../farm/ssh/ssh.ts';
 import { chosenNodes, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
@@ -28,7 +29,7 @@ export function sshCommand(): Command {
       const isHeld = options.fold === true || options.json === true;
       const onLine = (node: string, line: SshLine): void => (isHeld ? held.get(node)?.add(line) : print(node, line));
       const { ends, known } = await withKnownHosts(directory, nodes, async (knownHosts) => {
-        const call = sshCall(words, { user: options.user, knownHosts });
+        const call = reachingCall(directory, options.user, knownHosts, (login) => sshCall(words, login));
         return { ends: await untilEnded((signal) => runOnNodes(nodes, call, options.parallel, onLine, signal)), known: knownHosts };
       });
       const outputs = ends.map((end): NodeOutput => ({ ...end, lines: held.get(end.node)?.lines ?? [] }));

@@ -60,6 +60,6 @@ export function copyCall(copy: Copy, login: Login, isRecursive: boolean): NodeCa
     const there = (path: string): string => `${node.address}:${path}`;
     const paths = copy.kind === 'to' ? [...copy.files, there(copy.path)] : [...copy.paths.map(there), nodeDirectory(copy, node)];
     const flags = [...(copy.kind === 'to' ? ['-p'] : []), ...(isRecursive ? ['-r'] : [])];
-    return { program: 'scp', args: [...flags, ...connectionOptions(node, login.knownHosts), '-o', `User=${login.user}`, '--', ...paths] };
+    return { program: 'scp', args: [...flags, ...connectionOptions(node, login), '-o', `User=${login.user}`, '--', ...paths] };
   };
 }

@@ -9,25 +9,32 @@ import { hostKeyOptions, type KnownHosts } from './known-hosts.ts';
 export interface Login {
   readonly user: string;
   readonly knownHosts: KnownHosts;
+  /** Path of the farm's own key, if it is to be offered. */
+  readonly identity?: string | undefined;
 }
 
 /** Returns the program that does the work for a node. */
-export type NodeCall = (node: Pick<Node, 'name' | 'address'>) => { readonly program: 'ssh' | 'scp'; readonly args: readonly string[] };
+export type NodeCall = (node: Pick<Node, 'name' | 'address'>) => { readonly program: 'ssh' | 'scp' | 'nsenter'; readonly args: readonly string[] };
 
 /** Exit status of ssh(1) if it could not reach the node. The command itself may end with it, too. */
 export const unreachable = 255;
 
-/** Options that give up a node that is off, and a node that hangs after three questions without an answer. */
-const patience = ['-o', 'ConnectTimeout=10', '-o', 'ServerAliveInterval=10', '-o', 'ServerAliveCountMax=3'];
+/** Options that give up a node that hangs. The first connection starts its sshd, which takes a busy or emulated node many seconds. */
+const patience = ['-o', 'ConnectTimeout=60', '-o', 'ServerAliveInterval=10', '-o', 'ServerAliveCountMax=3'];
+
+const usualKeys = ['~/.ssh/id_ed25519', '~/.ssh/id_ecdsa', '~/.ssh/id_rsa'];
 
 /** Returns the options of ssh and scp, which ask no questions: a machine that has the node's address, but not its host key, is refused. */
-export function connectionOptions({ name }: Pick<Node, 'name'>, knownHosts: KnownHosts): readonly string[] {
-  return ['-o', 'BatchMode=yes', '-o', 'LogLevel=ERROR', ...patience, ...hostKeyOptions(name, knownHosts)];
+export function connectionOptions({ name }: Pick<Node, 'name'>, { knownHosts, identity }: Login): readonly string[] {
+  // With one key named, ssh no longer tries the user's usual ones by itself. `%` begins a token in ssh_config(5).
+  const keys = identity === undefined ? [] : [identity.replaceAll('%', '%%'), ...usualKeys];
+  const identities = keys.flatMap((path) => ['-o', `IdentityFile="${path}"`]);
+  return ['-o', 'BatchMode=yes', '-o', 'LogLevel=ERROR', ...patience, ...hostKeyOptions(name, knownHosts), ...identities];
 }
 
 /** The command has neither input nor a terminal. */
-export function sshCall(words: readonly string[], { user, knownHosts }: Login): NodeCall {
-  return (node) => ({ program: 'ssh', args: ['-T', '-n', ...connectionOptions(node, knownHosts), '-l', user, '--', node.address, ...words] });
+export function sshCall(words: readonly string[], login: Login): NodeCall {
+  return (node) => ({ program: 'ssh', args: ['-T', '-n', ...connectionOptions(node, login), '-l', login.user, '--', node.address, ...words] });
 }
 
 export type Stream = 'stdout' | 'stderr';

@@ -41,7 +41,7 @@ describe('farm ssh', () => {
     expect((await farmSsh('n2', '--', 'ls', '-l', '/etc')).status).toBe(0);
     expect(ssh.calls().slice(before)).toEqual([
       [
-        ...['-T', '-n', '-o', 'BatchMode=yes', '-o', 'LogLevel=ERROR', '-o', 'ConnectTimeout=10'],
+        ...['-T', '-n', '-o', 'BatchMode=yes', '-o', 'LogLevel=ERROR', '-o', 'ConnectTimeout=60'],
         ...['-o', 'ServerAliveInterval=10', '-o', 'ServerAliveCountMax=3', '-l', 'root', '--', '10.11.0.12', 'ls', '-l', '/etc'],
       ],
     ]);
