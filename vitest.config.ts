@@ -6,7 +6,7 @@ const setupFiles = ['test/support/bounded-processes.ts'];
 const expect = { poll: { timeout: 15_000 } };
 const machines = { setupFiles, expect, testTimeout: 600_000, hookTimeout: 900_000 };
 /** Boot tests whose machines keep two processors busy. The others mostly have one machine, and run two at a time. */
-const clusters = ['test/machines/{batch,batch-native,cluster,farm,nodes,page,rival,shared,spreading,ways}.test.ts'];
+const clusters = ['test/machines/{batch,batch-native,cluster,farm,nodes,page,rival,shared,spreading,start,ways}.test.ts'];
 
 export default defineConfig({
   test: {

@@ -46,6 +46,7 @@ export const interopPackages = [
   'cpio',
   'libarchive-tools',
   'isc-dhcp-relay',
+  'ifupdown',
   'ipmitool',
   'openipmi',
   'tcpdump',

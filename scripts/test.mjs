@@ -14,7 +14,7 @@ const parts = {
   released: releasedPackages,
   bench: [...benchPackages, ...pagePackages],
   interop: [...interopPackages, ...pagePackages],
-  boot: [...bootPackages, ...benchPackages, ...pagePackages, 'isc-dhcp-relay'],
+  boot: [...bootPackages, ...benchPackages, ...pagePackages, 'isc-dhcp-relay', 'ifupdown', 'openssh-client', 'systemd'],
 };
 
 const named = process.argv.slice(2).filter((word) => !word.startsWith('-'));

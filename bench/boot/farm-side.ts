@@ -1,6 +1,6 @@
 // Farm's side of the boot benchmark: a farm directory of its own with the image that all tests share, and nodes without any state.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { mac } from '../../src/base/addresses.ts';
 import { silentLog } from '../../src/base/log.ts';
@@ -20,6 +20,9 @@ const sharedImages = join(commandPath, '../../.farm/images');
 /** Makes a farm with `count` nodes. The image is built if there is none yet. */
 export async function makeFarm(directory: string, count: number): Promise<BenchFarm> {
   initFarm(directory, { name: 'bench', interface: 'farm0', address: '10.11.0.1/24', range: '10.11.0.11-10.11.0.250' }, []);
+  // The peers serve a root and nothing else.
+  const config = join(directory, 'farm.yaml');
+  writeFileSync(config, readFileSync(config, 'utf8').replace(/^ {4}shared:.*\n/m, ''));
   rmSync(imagesDirectory(directory), { recursive: true });
   mkdirSync(sharedImages, { recursive: true });
   symlinkSync(sharedImages, imagesDirectory(directory));

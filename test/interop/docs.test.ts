@@ -20,8 +20,6 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^farm image import/, 'needs a root: test/interop/image-import.test.ts'],
   [/^npm run package:deb/, 'needs the source tree: test/interop/package-deb.test.ts'],
   [/^farm serve/, 'needs the card eth1: test/interop/serve.test.ts, http-nginx.test.ts'],
-  [/^farm doctor/, 'finds no card eth1: test/interop/doctor.test.ts'],
-  [/^farm add-node --discover/, 'waits for machines: test/farm/machines/register.test.ts and by hand'],
   [/^farm user add/, 'asks for a password: test/interop/user-password.test.ts'],
   [/^farm status --watch/, 'runs until stopped: test/interop/status-watch.test.ts'],
   [/^farm (ssh|cp|power|log|ctl)\b/, 'needs nodes or a journal: test/interop/ssh.test.ts, test/interop/power.test.ts, test/cli/server/log.test.ts'],
@@ -35,7 +33,7 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
 
 /** Pages that begin with a farm of this kind, instead of making one. */
 const prepared = ['operating.md', 'images.md', 'files.md'];
-const pages = ['README.md', ...readdirSync(join(top, 'docs')).filter((name) => name.endsWith('.md'))];
+const pages = ['README.md', ...readdirSync(join(top, 'docs')).filter((name) => name.endsWith('.md') && name !== 'start.md')]; // test/machines/start.test.ts follows that one
 const path = (page: string): string => join(top, page === 'README.md' ? '' : 'docs', page);
 const env = { ...process.env, PATH: `${join(scratch, '.bin')}:${process.env['PATH']}`, COLUMNS: '200' };
 

@@ -95,3 +95,12 @@ it('hears dnsmasq, which would fight with it for every machine', async () => {
     other.kill('SIGKILL');
   }
 });
+
+it('tells a card without a cable from a card without its address', () => {
+  ip('-n', there, 'link', 'set', 'eth0', 'down');
+  try {
+    expect(doctor().findings.find(({ check }) => check === 'network main')?.says).toBe('nothing is plugged into eth1, or what is there is off');
+  } finally {
+    ip('-n', there, 'link', 'set', 'eth0', 'up');
+  }
+});

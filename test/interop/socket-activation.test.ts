@@ -110,6 +110,8 @@ function makeUnits(): void {
 
 beforeAll(async () => {
   execFileSync(command, ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24']);
+  const config = join(directory, 'farm.yaml');
+  writeFileSync(config, readFileSync(config, 'utf8').replace(/^ {4}shared:.*\n/m, '')); // shared paths need more rights, and have a test of their own
   execFileSync(command, ['-C', directory, 'add-node', mac]);
   const [, image = ''] = /^\s+image: (\S+)/m.exec(readFileSync(join(directory, 'farm.yaml'), 'utf8')) ?? [];
   await makeImage(join(directory, 'images'), { name: image, files: { 'etc/issue': 'image\n' } });

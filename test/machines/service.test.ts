@@ -85,7 +85,7 @@ describe('the packaged service under systemd', () => {
   it('is started when it answers, and not before', async () => {
     await guest.run(
       `farm init /srv/farm --name lab --interface farm0 --address 10.44.0.1/24 --range 10.44.0.10-10.44.0.99 >/dev/null
-       sed -i 's/^nodes:.*/nodes:/' /srv/farm/farm.yaml
+       sed -i 's/^nodes:.*/nodes:/; /^ *shared:/d' /srv/farm/farm.yaml
        echo '  n1: { id: 1, mac: "52:54:00:11:00:01", ip: 10.44.0.10 }' >> /srv/farm/farm.yaml`,
       slow,
     );

@@ -44,7 +44,10 @@ export function makeFarm(name: string, image = 'debian-13'): string {
   symlinkSync(sharedImages, join(directory, 'images'));
   if (!existsSync(join(sharedImages, image, 'current'))) farm(directory, 'image', 'build', image);
   const config = join(directory, 'farm.yaml');
-  const text = readFileSync(config, 'utf8').replace('    image: debian-13', `    image: ${image}`);
+  // Tests that need a shared path name it: the others boot faster without, and some of their images cannot mount one.
+  const text = readFileSync(config, 'utf8')
+    .replace('    image: debian-13', `    image: ${image}`)
+    .replace(/^ {4}shared:.*\n/m, '');
   writeFileSync(config, text.replace('    # console_login: true', '    console_login: true'));
   // Instead of bash, which draws over what it prints: a shell without prompt, echo and line editing, and without the kernel's messages amid its lines.
   const root = join(directory, 'overlays', 'root', 'root');
@@ -54,7 +57,7 @@ export function makeFarm(name: string, image = 'debian-13'): string {
 }
 
 /** The longer timeout is for busy hosts, where udev needs more than systemd's 90 s to find the serial port, and nobody would be at the console. */
-const kernelArgs = `${labKernelArgs} systemd.default_device_timeout_sec=600`;
+export const kernelArgs: string = `${labKernelArgs} systemd.default_device_timeout_sec=600`;
 
 /** What a lab runs, as it was built. */
 export function programsOf(directory: string): { readonly serve: LabOptions['serve']; readonly supervisor: string } {

@@ -58,6 +58,7 @@ async function discover(directory: string, macs: readonly string[], options: Add
   }
   const since = Date.now();
   process.stderr.write(`waiting for ${count} machines: switch them on one after the other, in the order of their names\n`);
+  process.stderr.write('if a machine that boots from the network does not appear here: Ctrl-C, and farm doctor\n');
   for (let left = count; left > 0; ) {
     const { serving, unknown } = await fetchStatus(directory);
     if (!serving)

@@ -7,6 +7,7 @@ import { withAccounts } from '../../farm/config/server-account-files.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
 import { nodeFindings } from '../../farm/explain/doctor-nodes.ts';
+import { programFinding } from '../../farm/explain/doctor-programs.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
 import { homeFindings } from '../../farm/people/home-findings.ts';
 import { trialOverlay } from '../../farm/published/farm-overlay.ts';
@@ -21,7 +22,7 @@ const marks = { ok: 'ok', warn: 'warn', bad: 'BAD' } as const;
 export function doctorCommand(): Command {
   return new Command('doctor')
     .description(
-      'look for what would keep nodes from booting: cards, ports, other DHCP servers, firewall, images, space, key, clock; and whether the last backup is old',
+      'look for what would keep nodes from booting: programs, cards, ports, other DHCP servers, firewall, images, space, key, clock; and whether the last backup is old',
     )
     .option('--json', 'for programs')
     .action(async (options: { json?: boolean }, command: Command) => {
@@ -34,7 +35,14 @@ export function doctorCommand(): Command {
       const ofNodes = serving ? nodeFindings(nodes, Date.now()) : [];
       const homes = facts.serverAccounts?.kind === 'failed' ? [] : homeFindings(withAccounts(farm));
       const queue = await batchFindings(farm, Date.now());
-      const findings = [...diagnose(farm, { ...facts, damagedImages: damaged }), ...ofNodes, ...homes, ...queue, ...backupFindings(directory, Date.now())];
+      const findings = [
+        programFinding(),
+        ...diagnose(farm, { ...facts, damagedImages: damaged }),
+        ...ofNodes,
+        ...homes,
+        ...queue,
+        ...backupFindings(directory, Date.now()),
+      ];
       if (options.json === true) console.log(JSON.stringify(findings, undefined, 2));
       else {
         process.stdout.write(table(findings.map(({ check, state, says }) => [marks[state], check, says])));

@@ -1,16 +1,18 @@
-// farm init: makes a farm directory with a commented farm.yaml.
-import { existsSync, readdirSync } from 'node:fs';
-import { networkInterfaces } from 'node:os';
-import { join } from 'node:path';
+// farm init: makes a farm directory with a commented farm.yaml, and offers to set this machine up as its server.
 import { Command } from 'commander';
-import { parseCidr } from '../../base/addresses.ts';
-import { defaultRouteInterfaces } from '../../base/network/default-route.ts';
-import { type InitOptions, initFarm, type LocalInterface } from '../../farm/edit/init-farm.ts';
+import { nearest } from '../../base/complaints.ts';
+import { FarmError } from '../../base/errors.ts';
+import { defaultImage, type InitOptions, initFarm, refuseFarm } from '../../farm/edit/init-farm.ts';
+import { programFinding } from '../../farm/explain/doctor-programs.ts';
+import { cardDescription, localCards } from '../../farm/host/local-cards.ts';
+import { recipeNames } from '../../image/recipe.ts';
 import { cidrArgument } from '../options.ts';
+import { answerTo, isConfirmed } from '../question.ts';
+import { setUpServer } from './init-setup.ts';
 
 export function initCommand(): Command {
   return new Command('init')
-    .description('make a farm: a commented farm.yaml and its directories')
+    .description('make a farm: a commented farm.yaml and its directories; at a terminal, root is asked for the card, its address and the service')
     .argument('[dir]', 'where to make it', '.')
     .option('--name <name>', "the farm's name (default: the directory's)")
     .option('--interface <if>', "the server's network card in the farm's network")
@@ -20,44 +22,49 @@ export function initCommand(): Command {
     })
     .option('--range <first-last>', 'where node addresses are taken from')
     .option('--domain <domain>', 'the domain of all host names (default: farm.lan)')
+    .option('--image <recipe>', `the image that nodes boot, such as classroom (default: ${defaultImage})`)
+    .option('--yes', 'give the card its address and install the service without asking')
     .addHelpText('after', '\nExample: farm init lab --interface eth1 --address 10.11.0.1/24')
-    .action((directory: string, options: InitOptions) => {
-      const { farm, proposals } = initFarm(directory, options, localInterfaces(options.interface));
-      for (const proposal of proposals) console.log(`  ${proposal}`);
-      console.log(`farm ${farm.name} made in ${farm.directory}`);
-      console.log('next: farm image build, farm add-node <mac>, farm serve');
-    });
+    .action(init);
 }
 
-/**
- * Returns this machine's network cards, and the interface that the user has `named`, of whatever kind; each with its addresses and whether it has the default
- * route.
- */
-function localInterfaces(named: string | undefined): readonly LocalInterface[] {
-  const routed = new Set(defaultRouteInterfaces());
-  const configured = networkInterfaces();
-  const cards = realCards();
-  // A container has no real cards: any interface but the loopback is taken there.
-  const names = cards.length > 0 ? cards : Object.keys(configured).filter((name) => configured[name]?.some(({ internal }) => !internal));
-  return [...new Set([...names, ...(named === undefined ? [] : [named])])].map((name) => ({
-    name,
-    addresses: (configured[name] ?? [])
-      .flatMap(({ family, cidr }) => (family === 'IPv4' && cidr !== null ? [parseCidr(cidr)] : []))
-      .filter((address) => address !== undefined),
-    hasDefaultRoute: routed.has(name),
-  }));
+async function init(directory: string, { yes = false, ...options }: InitOptions & { readonly yes?: boolean }): Promise<void> {
+  refuseFarm(directory);
+  const { image = defaultImage } = options;
+  if (!recipeNames().includes(image)) {
+    const hint = `there are: ${recipeNames().join(', ')}; farm image recipe makes one of your own later`;
+    throw new FarmError('recipe.missing', `there is no recipe ${image}${nearest(image, recipeNames())}`, hint);
+  }
+  const isRoot = process.geteuid?.() === 0;
+  if (yes && !isRoot) throw new FarmError('usage', '--yes changes settings of this machine, which only root may', 'run it with sudo');
+  const asks = !yes && isRoot && process.stdin.isTTY && process.stdout.isTTY;
+  const card = options.interface ?? (yes || asks ? await oneOfSeveralCards(asks) : undefined);
+  const local = localCards(card);
+  const isAbsent = card !== undefined && !local.some(({ name }) => name === card);
+  const absence = `this machine has no card ${card}; it has ${local.map(({ name }) => name).join(', ') || 'none'}`;
+  if (isAbsent && yes) throw new FarmError('usage', absence, 'correct --interface; nothing was made');
+  const { farm, proposals } = initFarm(directory, { ...options, interface: card }, local);
+  for (const proposal of [...proposals, ...(isAbsent ? [absence] : [])]) console.log(`  ${proposal}`);
+  console.log(`farm ${farm.name} made in ${farm.directory}`);
+  const left = await setUpServer(farm, async (question) => yes || (asks && (await isConfirmed(question, process.stdout))));
+  tellNext(image, left);
 }
 
-/**
- * Returns the interfaces that PCs can be attached to: cards with hardware, also if they are down, and the VLANs, bridges and bonds on them, but not Docker's
- * bridge. A card in a bridge or bond is used through that, so it is left out. Wireless cards are returned only if there are no others; PCs do not boot by
- * them.
- */
-export function realCards(top = '/sys/class/net'): readonly string[] {
-  const has = (name: string, file: string): boolean => existsSync(join(top, name, file));
-  const below = (name: string) => readdirSync(join(top, name)).flatMap((file) => (file.startsWith('lower_') ? [file.slice('lower_'.length)] : []));
-  const isReal = (name: string): boolean => has(name, 'device') || (has(name, '.') && below(name).some(isReal));
-  const real = (existsSync(top) ? readdirSync(top) : []).filter((name) => isReal(name) && !has(name, 'master'));
-  const wired = real.filter((name) => !has(name, 'phy80211'));
-  return (wired.length > 0 ? wired : real).sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+/** Asks which card leads to the PCs, if several could. A guess would not do: the server is about to give out addresses there. */
+async function oneOfSeveralCards(asks: boolean): Promise<string | undefined> {
+  const names = localCards(undefined).flatMap(({ name, hasDefaultRoute }) => (hasDefaultRoute ? [] : [name]));
+  if (names.length < 2) return undefined;
+  if (!asks) throw new FarmError('usage', `any of ${names.join(', ')} could lead to the PCs`, 'name one with --interface; nothing was made');
+  for (const name of names) console.log(`  ${name}: ${cardDescription(name)}`);
+  const answer = await answerTo('Which card leads to the PCs?', process.stdout);
+  if (names.includes(answer)) return answer;
+  throw new FarmError('usage', `${JSON.stringify(answer)} is none of ${names.join(', ')}`, 'type the name of one; nothing was made');
+}
+
+/** `left` are the commands that would finish the setting up of this machine. */
+function tellNext(image: string, left: readonly string[]): void {
+  const { remedy: install } = programFinding();
+  const first = [...(install === undefined ? [] : [install]), ...left];
+  console.log(`next: farm image build${image === defaultImage ? '' : ` ${image}`}, farm add-node <mac>; both in the farm's directory`);
+  if (first.length > 0) console.log(`and to serve real PCs:\n${first.map((line) => `  ${line}`).join('\n')}`);
 }

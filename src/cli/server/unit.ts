@@ -33,16 +33,28 @@ export function unitCommand(): Command {
     .option('--install', `write the units into ${unitsDirectory}, enable them and start them`)
     .action(async (options: UnitOptions, command: Command) => {
       const farm = loadFarm(realpathSync(farmDirectory(command)));
-      const program = [process.execPath, realpathSync(commandPath)];
+      const program = ownProgram();
       const units = options.backup === true ? backupUnits(farm, program) : serverUnits(farm, program, options);
-      if (options.install === true) await install(farm, units, options);
-      else if (options.out !== undefined) {
+      if (options.install === true) {
+        await install(farm, units, options);
+        if (options.backup !== true) console.log('next: farm status, farm log --follow');
+      } else if (options.out !== undefined) {
         mkdirSync(options.out, { recursive: true });
         for (const unit of units) writeFileSync(join(options.out, unit.name), unit.text);
         for (const { name } of units) console.log(join(options.out, name));
       } else if (units.length === 1) process.stdout.write(units[0]?.text ?? '');
       else process.stdout.write(units.map((unit) => `# ${unit.name}\n${unit.text}`).join('\n'));
     });
+}
+
+function ownProgram(): readonly string[] {
+  return [process.execPath, realpathSync(commandPath)];
+}
+
+/** Does what `farm unit --install` does. */
+export async function installService({ directory }: Farm): Promise<void> {
+  const farm = loadFarm(realpathSync(directory));
+  await install(farm, serverUnits(farm, ownProgram(), {}), {});
 }
 
 /** Returns the service of `farm serve`, its socket units if wanted, and the service of its batch queue. Throws `unit.closed`, `unit.user`. */
@@ -60,7 +72,6 @@ async function install({ directory }: Farm, units: readonly UnitFile[], options:
   for (const path of paths) console.log(path);
   for (const { name, why } of without) process.stderr.write(`${name} did not start, and the farm goes on without it: ${why}\n`);
   console.log(`started, now and at every boot: ${started.join(', ')}`);
-  if (options.backup !== true) console.log('next: farm status, farm log --follow');
 }
 
 /** Refuses to install a service whose user does not exist, or does not own the farm. */

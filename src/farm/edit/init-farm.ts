@@ -1,7 +1,7 @@
 // Makes a farm, for `farm init`: suggests network values from this machine's cards, and writes the commented farm.yaml.
 import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { broadcastAddress, type Cidr, type Ipv4, ipv4FromNumber, ipv4Number, networkAddress, parseCidr, prefixMask } from '../../base/addresses.ts';
+import { broadcastAddress, type Cidr, type Ipv4, inNetwork, ipv4FromNumber, ipv4Number, networkAddress, parseCidr, prefixMask } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { makeDirectory } from '../../base/make-directory.ts';
 import { parseFarm } from '../config/config.ts';
@@ -9,6 +9,7 @@ import { configFile, imagesDirectory, overlayDirectory, stateDirectory } from '.
 import type { Farm } from '../config/farm.ts';
 import { replaceFile } from './edit-config.ts';
 import { makeKey } from './key-file.ts';
+import { newLoginKey } from './login-key.ts';
 import { wordText } from './nodes-text.ts';
 
 export interface InitOptions {
@@ -17,6 +18,7 @@ export interface InitOptions {
   readonly address?: string | undefined;
   readonly range?: string | undefined;
   readonly domain?: string | undefined;
+  readonly image?: string | undefined;
 }
 
 /** A network interface of this machine, with its IPv4 addresses. */
@@ -32,25 +34,36 @@ export interface InitResult {
   readonly proposals: readonly string[];
 }
 
-/** The server's address if the card has none: a network of RFC 1918 that few people use. */
-const fallbackAddress: Cidr = { address: '10.11.0.1' as Ipv4, prefix: 24 };
+/** The server's address if the card has none: the first of these that no other card's network has. Few people use these networks of RFC 1918. */
+const fallbackAddresses = ['10.11.0.1', '172.22.11.1', '192.168.211.1'].map((address): Cidr => ({ address: address as Ipv4, prefix: 24 }));
 
-/** Makes the farm in `directory`. Never overwrites: throws `farm.exists`. */
-export function initFarm(directory: string, options: InitOptions, local: readonly LocalInterface[]): InitResult {
+export const defaultImage = 'debian-13';
+
+/** Throws `farm.exists` if there is a farm in the directory. */
+export function refuseFarm(directory: string): void {
   const path = resolve(directory);
   if (existsSync(join(path, configFile))) {
     throw new FarmError('farm.exists', `${path} is a farm already`, `edit ${join(path, configFile)}, or name another directory`);
   }
+}
+
+/** Makes the farm in `directory`. Never overwrites: throws `farm.exists`. */
+export function initFarm(directory: string, options: InitOptions, local: readonly LocalInterface[]): InitResult {
+  refuseFarm(directory);
+  const path = resolve(directory);
   const proposals: string[] = [];
   const chosen = chooseInterface(options, local, proposals);
-  const address = chooseAddress(options, chosen, proposals);
+  const address = chooseAddress(options, chosen, local, proposals);
   const range = options.range ?? defaultRange(address, proposals);
   const name = options.name ?? farmName(path, proposals);
-  const text = configText({ name, domain: options.domain ?? 'farm.lan', interface: chosen.name, address, range });
+  const { domain = 'farm.lan', image = defaultImage } = options;
+  const loginKey = newLoginKey();
+  const text = configText({ name, domain, interface: chosen.name, address, range, image, loginKey: loginKey.line });
   const farm = parseFarm(text, path);
   for (const made of [path, imagesDirectory(path), overlayDirectory(path)]) makeDirectory(made);
   makeDirectory(stateDirectory(path), 0o700);
   makeKey(path);
+  loginKey.save(path);
   replaceFile(join(path, configFile), text);
   return { farm, proposals };
 }
@@ -78,20 +91,18 @@ function whyChosen(chosen: LocalInterface, local: readonly LocalInterface[]): st
   return `a card without the default route${others.length === 0 ? '' : `; there are others, for --interface: ${others.join(', ')}`}`;
 }
 
-function chooseAddress(options: InitOptions, chosen: LocalInterface, proposals: string[]): Cidr {
+function chooseAddress(options: InitOptions, chosen: LocalInterface, local: readonly LocalInterface[], proposals: string[]): Cidr {
   if (options.address !== undefined) {
     const address = parseCidr(options.address);
     if (address === undefined) throw new FarmError('address.cidr', `"${options.address}" is no address with prefix length`, 'write it as 10.11.0.1/24');
     return address;
   }
   const [own] = chosen.addresses;
-  const address = own ?? fallbackAddress;
+  const used = local.flatMap(({ addresses }) => addresses);
+  const address = own ?? fallbackAddresses.find((each) => !used.some((other) => inNetwork(other, each.address) || inNetwork(each, other.address)));
+  if (address === undefined) throw new FarmError('address.cidr', 'the networks that farm would suggest are in use here', 'name a free one with --address');
   const text = `${address.address}/${address.prefix}`;
-  proposals.push(
-    own === undefined
-      ? `address ${text}: ${chosen.name} has none yet; give it with: ip addr add ${text} dev ${chosen.name}; ip link set ${chosen.name} up`
-      : `address ${text}: what ${chosen.name} has`,
-  );
+  proposals.push(own === undefined ? `address ${text}: ${chosen.name} has none yet` : `address ${text}: what ${chosen.name} has`);
   return address;
 }
 
@@ -124,12 +135,16 @@ function suggestedRouter(address: Cidr): Ipv4 {
   return first === address.address ? ipv4FromNumber(ipv4Number(broadcastAddress(address)) - 1) : first;
 }
 
-function configText(values: { name: string; domain: string; interface: string; address: Cidr; range: string }): string {
+function configText(values: { name: string; domain: string; interface: string; address: Cidr; range: string; image: string; loginKey: string }): string {
   return `# A farm of diskless machines. Edit by hand as you like: commands that change this file keep your comments.
 # Every key is described in docs/reference/farm.yaml.md.
 
 name: ${wordText(values.name)}
 domain: ${wordText(values.domain)}
+
+# These keys log in as root on every node. The first is that of farm ssh and farm cp; add your own.
+ssh_keys:
+  - ${values.loginKey}
 
 networks:
   main:
@@ -146,8 +161,10 @@ networks:
 
 profiles:
   default:
-    # Built by: farm image build
-    image: debian-13
+    # Built by: farm image build ${values.image}
+    image: ${wordText(values.image)}
+    # One tree for all nodes, so that people find their files on each.
+    shared: [/home]
     # Programs that compute spread over the nodes by themselves, and leave a PC at which somebody sits down.
     openmosix: { adopt: users, people_first: true }
     # kernel_args: [quiet]

@@ -1,11 +1,10 @@
 // Collects the facts that `farm doctor` judges: the cards, ports, firewall, clock and disk of this machine.
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
-import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { parseCidr } from '../../base/addresses.ts';
 import { FarmError, systemCode } from '../../base/errors.ts';
+import { cardAddresses } from '../../base/network/card-addresses.ts';
 import { imagesDirectory, stateDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import { readServerAccounts } from '../config/server-account-files.ts';
@@ -80,17 +79,16 @@ async function probes(farm: Farm, isRoot: boolean): Promise<ReadonlyMap<string, 
 
 /** Reads the network cards from sysfs, which has cards without an address, too. */
 function cards(): ReadonlyMap<string, ServerCard> {
-  const addresses = networkInterfaces();
+  const addressesOf = cardAddresses();
   return new Map(
     readdirSync('/sys/class/net').map((name): [string, ServerCard] => {
       const flags = Number(readFileSync(`/sys/class/net/${name}/flags`, 'utf8'));
-      const own = addresses[name] ?? [];
       return [
         name,
         {
           up: (flags & 1) === 1, // IFF_UP, netdevice(7)
           carrier: carrier(name),
-          addresses: own.flatMap(({ cidr, family }) => (family === 'IPv4' && cidr !== null ? [parseCidr(cidr)] : [])).filter((each) => each !== undefined),
+          addresses: addressesOf(name),
         },
       ];
     }),

@@ -129,7 +129,14 @@ function card({ name, link, server, subnet }: Network, { cards }: ServerFacts): 
     return [{ check, state: 'warn', says: `${link.interface} has ${cidrText(other)}, farm.yaml says ${wanted}`, remedy: 'make the prefix lengths equal' }];
   }
   if (found.carrier === false)
-    return [{ check, state: 'warn', says: `nothing is plugged into ${link.interface}, or what is there is off`, remedy: 'look at the cable and the switch' }];
+    return [
+      {
+        check,
+        state: 'warn',
+        says: `nothing is plugged into ${link.interface}, or what is there is off`,
+        remedy: 'look at the switch, and whether the cable is in another card',
+      },
+    ];
   return [{ check, state: 'ok', says: `${wanted} on ${link.interface}` }];
 }
 

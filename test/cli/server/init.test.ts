@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { realCards } from '../../../src/cli/server/init.ts';
+import { realCards } from '../../../src/farm/host/local-cards.ts';
 
 /** A /sys/class/net in which each card has these files. */
 function found(cards: Readonly<Record<string, readonly string[]>>): readonly string[] {

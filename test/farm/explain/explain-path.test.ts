@@ -154,10 +154,7 @@ describe('farm explain', () => {
   it('follows a path into shared paths, with tagged names where they are allowed', () => {
     const config = join(directory, 'farm.yaml');
     const before = readFileSync(config, 'utf8');
-    writeFileSync(
-      config,
-      before.replace('    image: debian-13\n', '    image: debian-13\n    shared: [{ path: /var/home, tags: true }, /srv/data, /var/later]\n'),
-    );
+    writeFileSync(config, before.replace(/shared: .*/, 'shared: [{ path: /var/home, tags: true }, /srv/data, /var/later]'));
     const farm = new LiveFarm({ directory, builtinOverlay: join(directory, 'nothing'), programFiles: [], log: () => {} }).published;
     for (const path of ['var/home', 'srv/data']) {
       const home = join(directory, 'shared', path);

@@ -1,0 +1,20 @@
+// Finds the programs that a server needs and lacks, and makes the one line that installs them: for `farm doctor`.
+import { isInstalled } from '../../base/processes.ts';
+import type { Finding } from './doctor.ts';
+
+/** The programs without which a step of docs/start.md fails, each with its Debian package. */
+const serverPrograms: Readonly<Record<string, string>> = {
+  mmdebstrap: 'mmdebstrap',
+  mksquashfs: 'squashfs-tools',
+  xz: 'xz-utils',
+  zstd: 'zstd',
+  ip: 'iproute2',
+  ssh: 'openssh-client',
+};
+
+export function programFinding(has: (program: string) => boolean = isInstalled): Finding {
+  const missing = Object.entries(serverPrograms).filter(([program]) => !has(program));
+  if (missing.length === 0) return { check: 'programs', state: 'ok', says: 'installed' };
+  const says = `not installed: ${missing.map(([program]) => program).join(', ')}`;
+  return { check: 'programs', state: 'warn', says, remedy: `apt-get install ${missing.map(([, from]) => from).join(' ')}` };
+}

@@ -1,0 +1,16 @@
+// The one line of farm doctor that installs what is missing.
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { programFinding } from '../../../src/farm/explain/doctor-programs.ts';
+
+it('names only the packages of programs that are missing', () => {
+  expect(programFinding(() => true)).toMatchObject({ state: 'ok' });
+  expect(programFinding((program) => program !== 'mksquashfs' && program !== 'ssh')).toMatchObject({
+    says: 'not installed: mksquashfs, ssh',
+    remedy: 'apt-get install squashfs-tools openssh-client',
+  });
+});
+
+it('is the line of docs/start.md on a bare server', () => {
+  expect(readFileSync(new URL('../../../docs/start.md', import.meta.url), 'utf8')).toContain(`    ${programFinding(() => false).remedy}\n`);
+});

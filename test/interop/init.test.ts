@@ -1,0 +1,86 @@
+// farm init as root at a terminal, on servers made of namespaces, with the real ifupdown. A script stands in for systemctl.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { stripVTControlCharacters } from 'node:util';
+import { afterAll, expect, it } from 'vitest';
+
+const top = mkdtempSync(join(tmpdir(), 'farm-init-'));
+afterAll(() => rmSync(top, { recursive: true }));
+writeFileSync(join(top, 'systemctl'), '#!/bin/sh\n[ "$*" = "is-active --quiet $RUNNING" ]\n', { mode: 0o755 });
+
+/** Makes a server whose eth0 leads to the internet, changes it by $1, runs farm init with $2, and shows the settings afterwards. */
+const server = /* sh */ `
+mount -t sysfs sysfs /sys
+for place in /run /srv /etc/network; do mount -t tmpfs -o mode=755 none $place; done
+cd /etc/network && mkdir /run/network interfaces.d if-pre-up.d if-up.d
+echo 'source /etc/network/interfaces.d/*' >/etc/network/interfaces
+card() { ip link add "$1" address "$2" type bridge; }
+card eth0 02:00:00:00:00:00; card eth1 02:00:00:00:00:01
+ip address add 192.168.1.2/24 dev eth0; ip link set eth0 up; ip route add default via 192.168.1.1
+export RUNNING=networking.service
+eval "$1"
+script -q -e -f -c "\\"\\$FARM\\" init /srv/room $2" /dev/null
+echo "status $?; farms: $(ls /srv); files: $(ls /etc/network/interfaces.d); addresses: $(ip -o -4 address | awk '{ print $2, $4 }' | xargs)"
+`;
+
+/** Returns the screen, and the last line apart. `answers` are typed one for each question. */
+async function init(change: string, options: string, ...answers: readonly string[]): Promise<{ readonly screen: string; readonly after: string }> {
+  const FARM = fileURLToPath(new URL('../../bin/farm', import.meta.url));
+  const env = { PATH: `${top}:${process.env['PATH']}`, SHELL: '/bin/sh', FARM };
+  const child = spawn('unshare', ['--net', '--mount', 'sh', '-c', server, 'sh', change, options], { env, stdio: ['pipe', 'pipe', 'inherit'] });
+  let screen = '';
+  let typed = 0;
+  child.stdout.setEncoding('utf8').on('data', (text: string) => {
+    screen += stripVTControlCharacters(text).replaceAll('\r', '');
+    const asked = screen.match(/the PCs\? |\[y\/N\] /g)?.length ?? 0;
+    for (; typed < asked; typed++) child.stdin.write(answers[typed] ?? '\x03');
+  });
+  await once(child, 'close');
+  expect(typed, screen).toBe(answers.length);
+  return { screen, after: /status \d+;.*/.exec(screen)?.[0] ?? screen };
+}
+
+const untouched = 'files: ; addresses: eth0 192.168.1.2/24';
+const third = 'card eth2 02:00:00:00:00:02';
+
+it('asks which of several cards leads to the PCs, and gives that one its address', async () => {
+  const { screen, after } = await init(third, '', 'eth2\r', 'y\r', 'n\r');
+  expect(screen).toContain('  eth1: 02:00:00:00:00:01, switched off\n  eth2: 02:00:00:00:00:02, switched off\n');
+  expect(screen).toContain('  farm unit --install\n');
+  expect(after).toBe('status 0; farms: room; files: farm-eth2; addresses: eth0 192.168.1.2/24 eth2 10.11.0.1/24');
+});
+
+it('keeps clear of the network of another card', async () => {
+  const { after } = await init('ip address add 10.0.0.2/8 dev eth0', '', 'y\r', 'n\r');
+  expect(after).toContain('eth1 172.22.11.1/24');
+});
+
+it.each([
+  ['the answer is no', '', '', ['\r'], 0, 'ip addr add 10.11.0.1/24 dev eth1'],
+  ['the card leads to the internet', '', '--interface eth0 --yes', [], 0, 'farm doctor   # finds the other DHCP server'],
+  ['the card has another address', '', '--interface eth0 --address 10.11.0.1/24 --yes', [], 0, 'ip addr add 10.11.0.1/24 dev eth0'],
+  ['no known program manages the network', 'RUNNING=', '--yes', [], 2, 'none of NetworkManager, systemd-networkd, ifupdown runs here'],
+  ['ifupdown has settings for the card', 'echo iface eth1 inet dhcp >>/etc/network/interfaces', '--yes', [], 2, 'has settings for eth1 already'],
+  ['ifupdown would not read the file', ': >/etc/network/interfaces', '--yes', [], 2, 'has no line "source /etc/network/interfaces.d/*"'],
+  ['ifup fails', 'echo nonsense >>/etc/network/interfaces', '--yes', [], 2, 'eth1 did not get its address: ifup ended with 1'],
+])('makes the farm and leaves the machine alone if %s', async (_, change, options, answers, status, words) => {
+  const { screen, after } = await init(change, options, ...answers);
+  expect(screen).toContain(words);
+  expect(after).toBe(`status ${status}; farms: room; ${untouched}`);
+});
+
+it.each([
+  ['a card is typed wrongly', third, '', ['eht1\r'], 2, '"eht1" is none of eth1, eth2'],
+  ['Ctrl-C is pressed', third, '', ['\x03'], 130, 'Which card'],
+  ['--yes would have to guess the card', third, '--yes', [], 2, 'any of eth1, eth2 could lead to the PCs'],
+  ['--yes names no card of this machine', '', '--interface eht1 --yes', [], 2, 'this machine has no card eht1; it has eth0, eth1'],
+  ['the image is typed wrongly', '', '--image clasroom', [], 2, 'did you mean classroom?'],
+])('makes nothing if %s', async (_, change, options, answers, status, words) => {
+  const { screen, after } = await init(change, options, ...answers);
+  expect(screen).toContain(words);
+  expect(after).toBe(`status ${status}; farms: ; ${untouched}`);
+});

@@ -1,0 +1,67 @@
+// A person at the screen, keyboard and mouse of a lab's machine, through QEMU's monitor (docs/interop/qemu-qmp-ref).
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Lab } from '../../src/lab/lab.ts';
+
+/** A place on the screen, in pixels from its upper left corner. */
+export type Place = readonly [x: number, y: number];
+
+export interface Screen {
+  /** Presses keys by QEMU's names for them: `a`, `tab`, `ret`. */
+  press(keys: readonly string[]): Promise<void>;
+  click(place: Place): Promise<void>;
+  /** Returns the brightness of a place, from 0 to 255. */
+  brightness(place: Place): Promise<number>;
+  savePng(path: string): Promise<void>;
+  leave(): void;
+}
+
+/** The size that QEMU's VGA card asks for. */
+const [width, height] = [1280, 800];
+/** Pause between two keys, in milliseconds: people are no faster, and a busy machine would lose some. */
+const keyPause = 200;
+
+export async function lookAt(lab: Lab, machine: string): Promise<Screen> {
+  const { machines } = await lab.status();
+  const socket = connect(machines.find(({ name }) => name === machine)?.monitor ?? '');
+  await once(socket, 'connect');
+  const lines = createInterface({ input: socket })[Symbol.asyncIterator]();
+  const execute = async (command: string, args: object = {}): Promise<void> => {
+    socket.write(`${JSON.stringify({ execute: command, arguments: args })}\n`);
+    for (let line = await lines.next(); line.done !== true; line = await lines.next()) {
+      if (line.value.startsWith('{"return"')) return;
+      if (line.value.startsWith('{"error"')) throw new Error(`${command}: ${line.value}`);
+    }
+    throw new Error(`${machine} has ended`);
+  };
+  const send = async (...events: readonly object[]): Promise<void> => {
+    await execute('input-send-event', { events });
+    await delay(keyPause);
+  };
+  await execute('qmp_capabilities');
+  return {
+    async press(keys) {
+      for (const data of keys) await send(...[true, false].map((down) => ({ type: 'key', data: { down, key: { type: 'qcode', data } } })));
+    },
+    async click([x, y]) {
+      const at = (axis: string, part: number) => ({ type: 'abs', data: { axis, value: Math.round(part * 0x7fff) } });
+      await send(at('x', x / width), at('y', y / height));
+      for (const down of [true, false]) await send({ type: 'btn', data: { button: 'left', down } });
+    },
+    async brightness([x, y]) {
+      const filename = join(lab.directory, `${machine}.ppm`);
+      await execute('screendump', { filename });
+      const bytes = readFileSync(filename);
+      const header = `P6\n${width} ${height}\n255\n`;
+      if (bytes.toString('latin1', 0, header.length) !== header) return 0; // the screen is still in text mode
+      const at = header.length + 3 * (y * width + x);
+      return Math.min(...bytes.subarray(at, at + 3));
+    },
+    savePng: (filename) => execute('screendump', { filename, format: 'png' }),
+    leave: () => void socket.destroy(),
+  };
+}

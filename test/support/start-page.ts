@@ -1,0 +1,143 @@
+// Follows docs/start.md word for word, as root at the terminal of a server with two PCs that are switched off.
+// The server is a lab's namespaces, with a card eth1 without an address, and with ifupdown. Three things differ from a real one: a script stands in for
+// systemctl (test/machines/service.test.ts has the real one), Debian packages are there already, and the image is the one that all tests share.
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
+import { ipv4, mac } from '../../src/base/addresses.ts';
+import { type Lab, startLab } from '../../src/lab/lab.ts';
+import { type Documented, documentedCommands, isShown } from './documented.ts';
+import { kernelArgs, makeFarm, programsOf, sharedImages, top } from './farm-under-test.ts';
+
+export interface Room {
+  readonly lab: Lab;
+  /** The farm's directory, as it is seen outside of the lab. */
+  readonly directory: string;
+  /** Everything that the terminal has shown. */
+  readonly shown: string;
+}
+
+/** The password that is typed when the page asks for one. */
+export const typedPassword = 'chalk';
+export const pcs = ['n1', 'n2'] as const;
+
+/** The longest step is the boot of two emulated desktops. */
+const stepSeconds = 600;
+
+const systemctl = /* sh */ `#!/bin/sh
+case $* in
+  is-system-running) echo running ;;
+  'is-active --quiet networking.service' | daemon-reload | 'enable farm.service') ;;
+  'restart farm.service')
+    start=$(sed -n 's/^ExecStart=//p' /etc/systemd/system/farm.service)
+    setsid sh -c "exec $start --log-format json --kernel-args '$KERNEL_ARGS'" </dev/null >/srv/serve.log 2>&1 &
+    for _ in $(seq 600); do grep -qs serve.ready /srv/serve.log && exit 0; sleep 0.1; done
+    cat /srv/serve.log; exit 1 ;;
+  *) exit 3 ;;
+esac
+`;
+
+const bareServer = /* sh */ `
+set -e
+mount --bind "$1" /srv
+for place in /run /etc/network /etc/systemd/system; do mount -t tmpfs -o mode=755 none $place; done
+cd /etc/network
+mkdir /run/network interfaces.d if-pre-up.d if-up.d if-down.d if-post-down.d
+echo 'source /etc/network/interfaces.d/*' >/etc/network/interfaces
+ip address flush dev eth1
+ip link set eth1 down
+`;
+
+/** Follows the page with `image` in place of `classroom`. Throws at the first command that fails, or prints something else than the page shows. */
+export async function followStartPage(image: string, hardware: { readonly memoryMiB: number; readonly screen?: boolean }): Promise<Room> {
+  makeFarm('shared-image', image);
+  const scratch = join(top, '.farm', 'start-test');
+  rmSync(scratch, { recursive: true, force: true });
+  for (const name of ['bin', 'srv', 'sources']) mkdirSync(join(scratch, name), { recursive: true });
+  writeFileSync(join(scratch, 'bin', 'systemctl'), systemctl, { mode: 0o755 });
+  execFileSync('sh', ['-c', 'git ls-files -z | xargs -0 cp --parents -t "$0"', join(scratch, 'sources')], { cwd: top });
+  const lab = await startLab({
+    ...{ directory: join(scratch, 'lab'), farmDirectory: scratch, supervisor: programsOf(scratch).supervisor, powerOn: false },
+    network: { interface: 'eth1', address: { address: ipv4('10.11.0.1'), prefix: 24 } },
+    machines: pcs.map((name, index) => ({ name, mac: mac(`52:54:00:12:34:5${6 + index}`), firmware: 'bios', ...hardware })),
+    serve: { command: 'sh', args: ['-c', `echo '{"event":"serve.ready"}'; exec sleep infinity`] }, // the page starts the server
+  });
+  try {
+    await lab.exec('sh', ['-c', bareServer, 'sh', join(scratch, 'srv')]);
+    const reader = new Reader(lab, scratch, image);
+    for (const step of documentedCommands(readFileSync(join(top, 'docs', 'start.md'), 'utf8'))) await reader.follow(step);
+    const directory = join(scratch, 'srv', 'room');
+    symlinkSync(lab.directory, join(directory, '.lab')); // from here on, farm ssh finds its way into the lab
+    return { lab, directory, shown: reader.shown };
+  } catch (error) {
+    await lab.down();
+    throw error;
+  }
+}
+
+class Reader {
+  shown = '';
+  private readonly lab: Lab;
+  private readonly scratch: string;
+  private readonly image: string;
+  private cwd: string;
+
+  constructor(lab: Lab, scratch: string, image: string) {
+    this.lab = lab;
+    this.scratch = scratch;
+    this.image = image;
+    this.cwd = join(scratch, 'sources');
+  }
+
+  async follow({ command: written, line, output }: Documented): Promise<void> {
+    const command = written.replace(/(--image|build) classroom/, `$1 ${this.image}`);
+    const [program, ...words] = command.split(' ');
+    const outside = this.cwd.replace(/^\/srv/, join(this.scratch, 'srv'));
+    if (program === 'cd') this.cwd = words.join(' ');
+    else if (program === 'cat') writeFileSync(join(outside, words.join(' ')), `${output}\n`);
+    else if (program === 'apt-get') execFileSync('dpkg-query', ['--status', ...words.slice(1)]);
+    else if (command === `farm image build ${this.image}`) execFileSync('cp', ['-al', join(sharedImages, this.image), join(outside, 'images')]);
+    else {
+      const { screen, status } = await this.type(command);
+      this.shown += screen;
+      if (status !== 0 || (output !== undefined && !isShown(output, screen))) throw new Error(`start.md:${line}: ${command}\n${screen}(status ${status})`);
+    }
+  }
+
+  /** Types a command at a terminal, and does what the page says while it runs. */
+  private async type(command: string): Promise<{ readonly screen: string; readonly status: number | null }> {
+    const child = this.atTerminal(command);
+    const limit = setTimeout(() => child.stdin?.write('\x03'), stepSeconds * 1000);
+    let raw = '';
+    const screen = (): string => stripVTControlCharacters(raw).replaceAll('\r', '');
+    const press = (keys: string) => () => child.stdin?.write(keys);
+    const switchOn = (pc: string) => () => this.lab.power(pc, 'on');
+    const waiting = new Map<RegExp, () => unknown>([
+      [/^Give .*\[y\/N\]/m, press('y\r')],
+      [/^Start .*\[y\/N\]/m, press('y\r')],
+      [/^Password for \w+: /m, press(`${typedPassword}\r`)],
+      [/^Once more: /m, press(`${typedPassword}\r`)],
+      [/^waiting for 2 machines/m, switchOn('n1')],
+      [/^n1 {2}id 1 /m, switchOn('n2')],
+      [/^n1 .* up .*\nn2 .* up /m, press('q')],
+    ]);
+    child.stdout?.setEncoding('utf8').on('data', (text: string) => {
+      raw = (raw + text).slice(-20_000);
+      for (const [sign, act] of waiting) if (sign.test(screen()) && waiting.delete(sign)) act();
+    });
+    const [status] = await once(child, 'close');
+    clearTimeout(limit);
+    return { screen: screen(), status };
+  }
+
+  private atTerminal(command: string): ChildProcess {
+    const { scratch } = this;
+    const settings = { PATH: `${join(scratch, 'bin')}:${process.env['PATH']}`, SHELL: '/bin/sh', KERNEL_ARGS: kernelArgs, npm_config_prefix: scratch };
+    const env = Object.entries({ ...settings, npm_config_prefer_offline: 'true', npm_config_audit: 'false' }).map(([name, value]) => `${name}=${value}`);
+    const args = ['-C', this.cwd, ...env, 'script', '-q', '-e', '-f', '-c', `stty rows 40 columns 200; ${command}`, '/dev/null'];
+    // npm needs the server's other card, which a lab does not have.
+    return command.startsWith('npm ') ? spawn('env', args, { stdio: ['pipe', 'pipe', 'inherit'] }) : this.lab.spawn('env', args, ['pipe', 'pipe', 'inherit']);
+  }
+}
