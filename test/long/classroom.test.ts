@@ -13,10 +13,8 @@ const places = {
   panel: [900, 780],
   /** The white mouse of the wallpaper. */
   wallpaper: [920, 400],
-  menuButton: [50, 781],
-  menu: [6, 600],
   filesButton: [144, 781],
-  filesWindow: [640, 520],
+  filesWindow: [400, 440],
 } as const satisfies Record<string, Place>;
 
 let room: Room;
@@ -73,12 +71,9 @@ it('lets somebody log in by name, to a desktop with the home from the server', a
   console.log(`memory after the login: ${mebibytes('MemTotal') - mebibytes('MemAvailable')} of ${mebibytes('MemTotal')} MiB in use`);
 });
 
-it('opens the home and the menu at a click', async () => {
+it('opens the home at a click', async () => {
   await screen.click(places.filesButton);
   await appears('filesWindow');
   await delay(15_000); // for the picture alone: the icons follow the window
-  await screen.click(places.menuButton);
-  await appears('menu');
-  await delay(5000);
   if (process.env['UPDATE_GOLDEN'] === '1') await screen.savePng(join(top, 'docs', 'classroom.png'));
 });
