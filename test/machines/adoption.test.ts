@@ -118,9 +118,11 @@ describe('an adopted program', { timeout: limit }, () => {
     ['nanosleep', '$t = pack "qq", 3, 0; $r = syscall 35, $t, 0'],
     ['clock_nanosleep', '$t = pack "qq", 3, 0; $left = "x" x 16; $r = syscall 230, 1, 0, $t, $left'],
     ['poll', '$r = syscall 7, 0, 0, 3000'],
-  ])('is not woken from %s by its moves', async (_, call) => {
+  ])('is not woken from %s by its moves, also if it has been stopped in it before', async (_, call) => {
     const program = `open P, ">pid"; print P $$; close P; until (-e "go") { ${call}; die "woken: $!" if $r }; print "slept\\n"`;
-    expect(await run(`perl -e '${program}' & sleep 0.3; moved 2 1; touch go; wait`)).toBe('done\ndone\nslept\n');
+    expect(await run(`perl -e '${program}' & sleep 0.3; P=$(waiting); kill -STOP $P; sleep 0.1; kill -CONT $P; moved 2 1; touch go; wait`)).toBe(
+      'done\ndone\nslept\n',
+    );
   });
 });
 

@@ -23,7 +23,7 @@ open(my $result, ">", "results/one") or die "open: $!"; print $result "of $<\\n"
 print "ended\\n";
 exit 3;`,
   '/usr/local/bin/press-a-key': /* perl */ `#!/usr/bin/perl
-my ($keyboard) = glob "/dev/input/by-path/*-kbd";
+my ($keyboard) = map { "/dev/input/$_" } qx(cat /proc/bus/input/devices) =~ /\\bkbd\\b.*\\b(event\\d+)/;
 open(my $device, ">", $keyboard) or die "no keyboard: $!";
 syswrite($device, pack("qqSSl", 0, 0, @$_)) or die for [1, 42, 1], [0, 0, 0], [1, 42, 0], [0, 0, 0];`,
 };
@@ -45,7 +45,7 @@ afterAll(async () => {
   await three?.end();
 });
 
-const places = async (): Promise<readonly string[]> => (await n1('sleep 1; for p in $LOOPS; do cat /hpc/jobs/$p/where; done')).split('\n');
+const places = async (): Promise<readonly string[]> => (await n1('sleep 2; cat $(printf "/hpc/jobs/%s/where " $LOOPS)')).split('\n');
 const patiently = { timeout: 400_000, interval: 1000 };
 
 test('six loops that are typed at a console spread over three nodes, leave for a person, and end with the right output', async () => {
@@ -55,7 +55,8 @@ test('six loops that are typed at a console spread over three nodes, leave for a
   console.log(`the loops computed on three nodes ${Math.round((Date.now() - began) / 1000)} s after they were typed`);
   expect(await n1('ps -o comm= -p "$(echo $LOOPS)" | uniq -c')).toBe('6 awk');
 
-  await three.on('n2', 'press-a-key');
+  // On a PC udev loads the driver; a lab does without udev.
+  await three.on('n2', 'modprobe evdev; sleep 3; press-a-key');
   const pressed = Date.now();
   await expect.poll(places, patiently).not.toContain('2');
   console.log(`the guests had left n2 ${Math.round((Date.now() - pressed) / 1000)} s after a key was pressed there`);
@@ -80,9 +81,9 @@ test('a program in a home of mode 700, which root may not enter, moves and write
 });
 
 test('a node that is shut down sends its guest away first', async () => {
-  await n1('rm /run/enough; loop > /run/loop.1 & LOOPS=$!; sleep 1; echo 1 > /hpc/jobs/$LOOPS/lock; migrate $LOOPS 3', 300);
+  await n1('rm -f /run/enough; loop > /run/loop.1 & LOOPS=$!; sleep 1; echo 1 > /hpc/jobs/$LOOPS/lock; migrate $LOOPS 3', 300);
   expect(await places()).toEqual(['3']);
-  await three.on('n3', '(sleep 2; systemctl poweroff) > /dev/null 2>&1 &');
+  await three.on('n3', '(sleep 2; systemctl start --no-block poweroff.target) > /dev/null 2>&1 &');
   await expect.poll(places, patiently).toEqual(['0']);
   expect(await n1('touch /run/enough; wait $LOOPS; cat /run/loop.1')).toBe('2100000');
   await three.lab.power('n3', 'off');

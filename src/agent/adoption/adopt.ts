@@ -24,6 +24,7 @@ import { type Channel, channelWord } from './channels.ts';
 import { deputyScript } from './deputy-script.ts';
 import { cgroupsTop, holdTree, releaseTree } from './holding.ts';
 import { injectScript } from './inject-script.ts';
+import { numbersIn, treeOf } from './plain-process.ts';
 import { relayScript, standingScript } from './relay-script.ts';
 import { checkTree, survey } from './survey.ts';
 
@@ -54,10 +55,12 @@ export async function adopt(spec: JobSpec, start: number, copied: () => void, op
     await makeDeputyFiles(options.deputies, spec);
     await writeFile(join(place.directory, `${originName}.new`), JSON.stringify({ origin }));
     await rename(join(place.directory, `${originName}.new`), join(place.directory, originName));
+    const waits = waitsOf(treeOf(pid).flatMap((each) => numbersIn(`/proc/${each}/task`)));
     await holdTree(pid, held);
     channels = await survey(checkTree(pid, start, held));
     const images = join(place.directory, 'images');
     await dump(spec, held, images, channels, helpersOf(places, spec.id));
+    await mendImages(images, waits);
     const first = await restore(places, spec, place, ends, images, channels);
     await rm(images, { recursive: true });
     return first;
@@ -104,13 +107,11 @@ async function makeDeputyFiles(deputies: string, { deputy, uid, gid, id }: JobSp
 
 async function dump({ deputy }: JobSpec, held: Cgroup, images: string, channels: readonly Channel[], helpers: Cgroup): Promise<void> {
   await mkdir(images, { mode: 0o700 });
-  const waits = waitsOf(held.threads(), new Map());
   const external = [...new Set(channels.flatMap((each) => each.external ?? []))].flatMap((name) => ['--external', name]);
   const words = ['-t', String(deputy), '-D', images, '-o', 'criu.log', '--shell-job', '--freeze-cgroup', held.path, '--leave-running', ...external];
   await apart(helpers, 'criu', ['dump', ...commonOptions, ...words]).catch(async (error: unknown) => {
     throw criuError('job.immovable', 'made', `${await logIn(images)}\n${sentence(error)}`);
   });
-  await mendImages(images, waits);
   if (channels.some(({ isTerminal }) => isTerminal)) await forgetSession(images);
   // criu would give the program a time namespace apart from the job's, and could never save both together. At home the clocks are the same anyway.
   await rm(join(images, 'timens-0.img'), { force: true });

@@ -1,6 +1,6 @@
 // Keeps what this node knows of plain processes: which ones compute, what their users have asked for, and why an adoption has failed.
 // It offers them to the balancer and to /hpc as if they were jobs, and adopts one when it is to move. docs/adoption.md
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { FarmError, sentence } from '../../base/errors.ts';
 import type { Job } from '../../cluster/balancing/job.ts';
 import type { JobId } from '../../cluster/job-id.ts';
@@ -15,14 +15,14 @@ import type { Adopting } from '../settings/openmosix-config.ts';
 import { type AdoptOptions, adopt } from './adopt.ts';
 import { type Computing, computed, readCounters } from './computing.ts';
 import { openLocks } from './locks.ts';
-import { type PlainProcess, readPlain, readTree, uidOf } from './plain-process.ts';
+import { agentProcess, type PlainProcess, readTree, uidOf } from './plain-process.ts';
 import { memoryOf, originOf, refusalsOf } from './refusals.ts';
 import { checkTree, checkUntouched } from './survey.ts';
 
 /** Pause between two looks at all processes, and time for which a process has to compute, in milliseconds. */
 const [lookEvery, steadyLeast] = [2000, 3000];
-/** Age at which the obstacles of a process that computes are looked at again, in milliseconds. */
-const obstaclesAge = 10_000;
+/** Age at which a process is looked at again, in milliseconds. One `cat` in /hpc asks a dozen times. */
+const lookAge = { balancer: 10_000, hpc: 2000 };
 /** Shortest and longest pause after a failed adoption, in milliseconds. The pause doubles with each failure. */
 const [retryFirst, retryMax] = [30_000, 3_600_000];
 /** Memory that has to be free: the copy, with a part for criu's images, and criu itself. */
@@ -59,8 +59,15 @@ interface Known {
   failure: Obstacle | undefined;
   failures: number;
   restUntil: number;
-  /** The last look for the balancer. */
-  look: { readonly at: number; readonly isFree: boolean; readonly memory: number } | undefined;
+  look: Look | undefined;
+}
+
+/** A process with its descendants, at the time `at`. */
+interface Look {
+  readonly at: number;
+  readonly first: PlainProcess;
+  readonly memory: number;
+  readonly obstacles: readonly Obstacle[];
 }
 
 export function startAdoptions(options: AdoptionsOptions): Adoptions {
@@ -83,20 +90,20 @@ export function startAdoptions(options: AdoptionsOptions): Adoptions {
   }
 
   function obstaclesOf(tree: readonly PlainProcess[]): readonly Obstacle[] {
-    const agent = readPlain(process.pid);
-    if (agent === undefined) throw new FarmError('process.unknown', 'the agent cannot read its own process', 'mount /proc');
     if (process.arch !== 'x64') return [{ code: 'machine', message: `programs are not adopted on ${process.arch}`, remedy: 'start it with mosrun' }];
     const needed = roomFor(memoryOf(tree));
     const message = `a copy of it needs ${Math.ceil(needed / 2 ** 20)} MiB for a moment, more than this node has free`;
-    return [...refusalsOf(tree, agent), ...(needed > options.free() ? [{ code: 'memory', message, remedy: 'start it with mosrun' }] : [])];
+    return [...refusalsOf(tree, agentProcess()), ...(needed > options.free() ? [{ code: 'memory', message, remedy: 'start it with mosrun' }] : [])];
   }
 
   const isMeant = (process: PlainProcess): boolean => options.which === 'all' || originOf(process) === 'session';
 
-  function lookAt(pid: number, one: Known): NonNullable<Known['look']> {
-    if (one.look !== undefined && now() - one.look.at < obstaclesAge) return one.look;
+  /** Returns a look at a process that is at most `age` milliseconds old; undefined if the process has ended. */
+  function lookAt(pid: number, one: Known, age: number): Look | undefined {
+    if (one.look !== undefined && now() - one.look.at < age) return one.look;
     const tree = readTree(pid);
-    one.look = { at: now(), memory: memoryOf(tree), isFree: tree[0] !== undefined && isMeant(tree[0]) && obstaclesOf(tree).length === 0 };
+    const [first] = tree;
+    one.look = first && { first, memory: memoryOf(tree), obstacles: one.adopting === undefined ? obstaclesOf(tree) : [], at: now() };
     return one.look;
   }
 
@@ -110,8 +117,10 @@ export function startAdoptions(options: AdoptionsOptions): Adoptions {
     return [...computing].flatMap(([pid, { start, steady, cpu, used }]) => {
       if (steady < steadyLeast) return [];
       const one = knownOf({ pid, start });
-      const { isFree, memory } = lookAt(pid, one);
-      if (!isFree || (one.adopting === undefined && now() < one.restUntil)) return [];
+      const look = lookAt(pid, one, lookAge.balancer);
+      if (look === undefined || !isMeant(look.first) || look.obstacles.length > 0) return [];
+      const { memory } = look;
+      if (one.adopting === undefined && now() < one.restUntil) return [];
       // The first move stands twice, once for the adoption. So half of the processor time counts for whether it pays.
       const past = { used: used / 2, since: Number.NEGATIVE_INFINITY, moves: 0, left: [], dirtyRate: 0, traffic: { node: self, ratio: 0 } };
       const cantMove = one.adopting === undefined ? [] : ['it is being adopted'];
@@ -163,11 +172,11 @@ export function startAdoptions(options: AdoptionsOptions): Adoptions {
   }
 
   /** Returns the reasons for which the balancer leaves a process alone although it could move. */
-  function holdsOf(first: PlainProcess, one: Known | undefined): readonly string[] {
+  function holdsOf(first: PlainProcess, one: Known): readonly string[] {
     const { steady = 0, isBound = false } = computing.get(first.pid) ?? {};
-    const rest = (one?.restUntil ?? 0) - now();
+    const rest = one.restUntil - now();
     if (!isMeant(first)) return ['a service has started it, and this node adopts the programs of people only (adopt: users)'];
-    if (one?.adopting !== undefined) return ['it is being adopted'];
+    if (one.adopting !== undefined) return ['it is being adopted'];
     if (rest > 0) return [`its adoption has failed; tried again in ${Math.ceil(rest / 1000)} s`];
     if (isBound) return ['it reads and writes so much that it would be slower elsewhere'];
     return steady < steadyLeast ? [`it has not been computing for ${steadyLeast / 1000} s; looked at every ${lookEvery / 1000} s`] : [];
@@ -177,18 +186,19 @@ export function startAdoptions(options: AdoptionsOptions): Adoptions {
     candidates,
     adopt: begin,
     describe(pid) {
-      const tree = readTree(pid);
-      const [first] = tree;
+      const stat = statOf(pid);
       // A mosrun becomes a job in a moment.
-      if (first === undefined || mosrunNames.includes(basename(textNow(`/proc/${pid}/comm`).trim()))) return undefined;
-      const one = known.get(pid)?.start === first.start ? known.get(pid) : undefined;
-      const seen = one?.adopting === undefined ? obstaclesOf(tree) : [];
-      const obstacles = seen.length === 0 && one?.failure !== undefined ? [one.failure] : seen;
+      if (stat === undefined || mosrunNames.includes(textNow(`/proc/${pid}/comm`).trim())) return undefined;
+      const one = knownOf(stat);
+      const look = lookAt(pid, one, lookAge.hpc);
+      if (look === undefined) return undefined;
+      const { first, memory, obstacles: seen } = look;
+      const obstacles = seen.length === 0 && one.failure !== undefined ? [one.failure] : seen;
       return {
         ...{ pid, uid: uidOf(first), command: first.name.replace(/[^\x20-\x7e]/g, '?'), node: self, atHome: true, moves: 0, goingTo: undefined, saved: [] },
-        ...{ locked: locks.has(pid), cpu: computing.get(pid)?.cpu ?? 0, memory: memoryOf(tree), used: first.ticks * 10, obstacles, isPlain: true },
+        ...{ locked: locks.has(pid), cpu: computing.get(pid)?.cpu ?? 0, memory, used: stat.ticks * 10, obstacles, isPlain: true },
         holds: seen.length > 0 ? [] : holdsOf(first, one),
-        asked: one?.adopting !== undefined ? 'moving' : one?.failure === undefined ? '' : `failed: ${one.failure.message}`,
+        asked: one.adopting !== undefined ? 'moving' : one.failure === undefined ? '' : `failed: ${one.failure.message}`,
       };
     },
     lock: locks.set,

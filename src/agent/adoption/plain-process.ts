@@ -1,7 +1,7 @@
 // Reads what /proc says of a plain process, which is one that belongs to no job, and of its descendants.
 // Everything here is read synchronously: the kernel answers these files without waiting for a disk or a server.
 import { readdirSync, readlinkSync } from 'node:fs';
-import { systemCode } from '../../base/errors.ts';
+import { FarmError, systemCode } from '../../base/errors.ts';
 import { type ProcessStat, parseProcessStat, textNow } from '../criu/processes.ts';
 
 /** An open descriptor: proc_pid_fd(5), proc_pid_fdinfo(5). */
@@ -35,7 +35,7 @@ const wallLinks = ['ns/cgroup', 'ns/ipc', 'ns/mnt', 'ns/net', 'ns/pid', 'ns/time
 const noLogin = '4294967295';
 
 /** Returns undefined if the process has ended. */
-export function readPlain(pid: number): PlainProcess | undefined {
+function readPlain(pid: number): PlainProcess | undefined {
   const text = (name: string): string => textNow(`/proc/${pid}/${name}`);
   const stat = text('stat');
   const lines = text('status').split('\n');
@@ -52,7 +52,16 @@ export function readPlain(pid: number): PlainProcess | undefined {
   };
 }
 
-export function cgroupOfProcess(pid: number): string {
+let agent: PlainProcess | undefined;
+
+/** Returns the agent's own process, as it was when it was first asked for: its walls never change, and it has too many descriptors to be read often. */
+export function agentProcess(): PlainProcess {
+  agent ??= readPlain(process.pid);
+  if (agent === undefined) throw new FarmError('process.unknown', 'the agent cannot read its own process', 'mount /proc');
+  return agent;
+}
+
+function cgroupOfProcess(pid: number): string {
   return /^0::(.*)$/m.exec(textNow(`/proc/${pid}/cgroup`))?.[1] ?? '';
 }
 

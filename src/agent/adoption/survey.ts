@@ -9,7 +9,7 @@ import { run } from '../../base/processes.ts';
 import type { Cgroup } from '../criu/cgroup.ts';
 import { statOf, textNow } from '../criu/processes.ts';
 import { type Channel, channelsOf, type Surveyed } from './channels.ts';
-import { childrenOf, type Descriptor, describe, linksOf, numbersIn, type PlainProcess, readPlain, readTree } from './plain-process.ts';
+import { agentProcess, childrenOf, type Descriptor, describe, linksOf, numbersIn, type PlainProcess, readTree } from './plain-process.ts';
 import { isTerminal, memoryRefusals, refusalsOf } from './refusals.ts';
 
 /** Reads lines of two pids and two descriptors, and prints 1 for each pair that has one description: kcmp(2), on x86-64. */
@@ -30,9 +30,8 @@ const descriptorsMax = 1000;
 export function checkTree(pid: number, start: number, frozen?: Cgroup): readonly [PlainProcess, ...PlainProcess[]] {
   const asBefore = (each: PlainProcess): PlainProcess => (frozen === undefined ? each : { ...each, cgroup: dirname(each.cgroup) });
   const [first, ...rest] = readTree(pid).map(asBefore);
-  const agent = readPlain(process.pid);
-  if (first?.start !== start || agent === undefined || (frozen !== undefined && frozen.pids().length !== rest.length + 1)) throw ended();
-  const [refusal] = refusalsOf([first, ...rest], agent);
+  if (first?.start !== start || (frozen !== undefined && frozen.pids().length !== rest.length + 1)) throw ended();
+  const [refusal] = refusalsOf([first, ...rest], agentProcess());
   if (refusal !== undefined) throw new FarmError('process.immovable', refusal.message, refusal.remedy);
   return [first, ...rest];
 }

@@ -12,6 +12,8 @@ const registers = { path: [2, 2], r10: 8, ax: 11, dx: 13, si: 14, di: 15, call: 
 
 /** Numbers of system calls on x86-64. After a stop the kernel goes on with the first four by restart_syscall(2), and keeps their state where criu cannot see it. */
 const [poll, nanosleep, futex, clockNanosleep, restartCall] = [7n, 35n, 202n, 230n, 219n];
+/** Numbers of clocks are below this: MAX_CLOCKS of linux/time.h. */
+const clocksMax = 16n;
 const interrupted = -4n;
 /** Length of the instruction `syscall`. */
 const instructionBytes = 2n;
@@ -23,17 +25,27 @@ export type Waits = ReadonlyMap<string, bigint>;
 
 const placeOf = (...numbers: readonly bigint[]): string => numbers.map((each) => BigInt.asUintN(64, each)).join(' ');
 
-/** Returns the calls in which these threads wait now: proc_pid_syscall(5). `known`: the answer before the last time that they were stopped. */
-export function waitsOf(threads: readonly number[], known: Waits): Waits {
+/** Returns the calls in which these threads wait now: proc_pid_syscall(5). To be called just before they are frozen. */
+export function waitsOf(threads: readonly number[]): Waits {
   const waits = new Map<string, bigint>();
   for (const thread of threads) {
     const words = textNow(`/proc/${thread}/syscall`).trim().split(' ');
     if (words.length < 9) continue;
     const [call = 0n, di = 0n, si = 0n, dx = 0n, , , , sp = 0n, ip = 0n] = words.map(BigInt);
-    const place = placeOf(di, si, dx, sp, ip);
-    waits.set(place, call === restartCall ? (known.get(place) ?? call) : call);
+    waits.set(placeOf(di, si, dx, sp, ip), call === restartCall ? restartedCall(textNow(`/proc/${thread}/wchan`), di) : call);
   }
   return waits;
+}
+
+/**
+ * Returns the call that restart_syscall(2) goes on with, by the kernel's function in which the thread sleeps: proc_pid_wchan(5). The functions of the two sleeps
+ * are not shown; they differ by their first argument, a clock or an address.
+ */
+export function restartedCall(sleepsIn: string, first: bigint): bigint {
+  if (['', '0'].includes(sleepsIn) || /freez|signal|ptrace/.test(sleepsIn)) return restartCall;
+  if (sleepsIn.includes('poll')) return poll;
+  if (sleepsIn.includes('futex')) return futex;
+  return BigInt.asIntN(64, first) < clocksMax ? clockNanosleep : nanosleep;
 }
 
 async function mend(name: string, path: readonly number[], change: (inner: Message) => Message): Promise<void> {

@@ -43,7 +43,6 @@ export class Job implements RunningJob {
   private readonly body: Body;
   /** Number of finished rounds of pre-copy, on which the next round builds. */
   private rounds = 0;
-  private waits: Waits = new Map();
   /** The code that the job's processes had when they were restored here; none for a job that began here, or that another agent took in. */
   private restoredCode: ReadonlySet<string | undefined> = new Set();
   private away = false;
@@ -123,7 +122,7 @@ export class Job implements RunningJob {
     const round = this.rounds + 1;
     const directory = await this.imageDirectory(round);
     try {
-      await this.withDumper('pre-dump', { directory, previous: this.previous(), pages }, (dumper) => this.dump(dumper));
+      await this.withDumper('pre-dump', { directory, previous: this.previous(), pages }, (dumper) => dumper.dump());
     } catch (error) {
       await this.forgetRounds();
       throw error;
@@ -137,8 +136,8 @@ export class Job implements RunningJob {
     const directory = await this.imageDirectory(this.rounds + 1);
     return this.withDumper('dump', { directory, previous: this.previous(), pages }, (dumper) => {
       begun();
-      return this.freezeToSave(async () => {
-        await this.dump(dumper, directory);
+      return this.freezeToSave(async (waits) => {
+        await this.dump(dumper, directory, waits);
         return packImages(await filesIn(directory));
       });
     });
@@ -157,7 +156,8 @@ export class Job implements RunningJob {
   }
 
   /** Freezes the job, and lets `save` make its images. The caller decides how the frozen job goes on. If this fails, the job runs on. */
-  private async freezeToSave(save: () => Promise<Buffer>): Promise<FrozenJob> {
+  private async freezeToSave(save: (waits: Waits) => Promise<Buffer>): Promise<FrozenJob> {
+    const waits = waitsOf(this.body.cgroup.threads());
     await this.body.cgroup.freeze();
     let unread = Buffer.alloc(0);
     try {
@@ -166,7 +166,7 @@ export class Job implements RunningJob {
       unread = Buffer.concat([await this.input.take(), ...(await this.unreadAfterEnd())]);
       await writeFile(join(this.body.directory, unreadName), unread);
       await writeRecord(this.body, 'frozen');
-      const images = await save();
+      const images = await save(waits);
       return this.frozen(images, unread);
     } catch (error) {
       await this.unfreeze(unread);
@@ -235,8 +235,8 @@ export class Job implements RunningJob {
     const images = join(directory, 'images');
     await mkdir(images, { recursive: true, mode: 0o700 });
     const standing = await this.withDumper('dump', { directory: images, previous: undefined, pages: undefined }, (dumper) =>
-      this.freezeToSave(async () => {
-        await this.dump(dumper, images);
+      this.freezeToSave(async (waits) => {
+        await this.dump(dumper, images, waits);
         return Buffer.alloc(0);
       }),
     );
@@ -248,13 +248,11 @@ export class Job implements RunningJob {
     }
   }
 
-  /** Lets criu dump the job. `images`: the directory of a whole dump, whose images are made ready to be restored. */
-  private async dump(dumper: Dumper, images?: string): Promise<void> {
+  /** Lets criu dump the frozen job into `images`, and makes them ready to be restored. */
+  private async dump(dumper: Dumper, images: string, waits: Waits): Promise<void> {
     const { cgroup, pipes, cpuTime } = this.body;
-    this.waits = waitsOf(cgroup.threads(), this.waits);
     await dumper.dump();
-    if (images === undefined) return;
-    await mendImages(images, this.waits);
+    await mendImages(images, waits);
     await writeFile(join(images, passportName), JSON.stringify({ pipes, cpuTime: cpuTime + cgroup.cpuTime() } satisfies Passport));
   }
 

@@ -1,7 +1,7 @@
 // Tests the reading and writing of criu's protobuf messages, and what is changed in them.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { waitingAgain, withoutSize } from '../../../src/agent/criu/mending.ts';
+import { restartedCall, waitingAgain, withoutSize } from '../../../src/agent/criu/mending.ts';
 import { changedAt, type Message, messageAt, numberAt, readMessage, writeMessage } from '../../../src/agent/criu/protobuf.ts';
 import { WireError } from '../../../src/base/errors.ts';
 import { untilFuzzed } from '../../support/fuzz.ts';
@@ -62,4 +62,15 @@ test.each([
   ['a poll that has ended stays so', { call: 7n, ax: 0n }, {}],
 ])('%s', (_, before, change) => {
   expect(waitingAgain(thread(before), new Map([['1 0 0 9 102', 35n]]))).toEqual(thread({ ...before, ...change }));
+});
+
+test.each([
+  ['do_poll.constprop.0', 0n, 7n],
+  ['futex_wait_queue', 0x7000n, 202n],
+  ['do_syscall_64', 1n, 230n],
+  ['do_syscall_64', 0x7000n, 35n],
+  ['0', 1n, 219n],
+  ['do_signal_stop', 1n, 219n],
+])('a thread that has been stopped and sleeps in %s with the first argument %s is in call %s', (sleepsIn, first, call) => {
+  expect(restartedCall(sleepsIn, first)).toBe(call);
 });
