@@ -108,7 +108,7 @@ export function startAdoptions(options: AdoptionsOptions): Adoptions {
   }
 
   function candidates(isBusy: boolean): readonly Job[] {
-    if (!isBusy && ![...computing.values()].some(({ steady }) => steady > 0)) computing = new Map();
+    if (!isBusy) computing = new Map();
     else if (now() - lookedAt >= lookEvery) {
       const before = computing;
       computing = new Map([...readCounters(before)].map(([pid, counters]) => [pid, computed(before.get(pid), counters, now() - lookedAt)]));
