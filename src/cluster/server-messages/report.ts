@@ -3,8 +3,7 @@ import { amount, type Fields, fields, flag, list, oneOf, perhaps, present, whole
 import type { Facts } from '../entry.ts';
 import { nodeIdMax } from '../map/map.ts';
 import { type MemberState, memberStates } from '../members.ts';
-import { cpusMax, readFacts, versionForm } from './facts.ts';
-import { type Hardware, readHardware } from './hardware.ts';
+import { cpusMax, type Hardware, readFacts, readHardware, versionForm } from './facts.ts';
 import { type JobReported, readReported } from './jobs.ts';
 
 /** The resource on the farm's HTTP server that takes reports. */
