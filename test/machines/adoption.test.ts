@@ -222,6 +222,12 @@ describe('a program that cannot be adopted goes on as it was', { timeout: limit 
   });
 });
 
+test('a program whose adoption fails after its dump is not woken', { timeout: limit }, async () => {
+  const program =
+    'open P, ">pid"; print P $$; close P; chdir "/sys/fs/cgroup"; until (-e $ARGV[0]) { $t = pack "qq", 3, 0; die "woken: $!" if syscall 35, $t, $t } print "slept\\n"';
+  expect(await run(`perl -e '${program}' $PWD/go & sleep 0.3; moved 2; touch go; wait`)).toMatch(/^failed: the job cannot be made.*\nslept\n$/);
+});
+
 describe('agents that end', { timeout: 5 * limit }, () => {
   const counter = `perl -e '$| = 1; open P, ">pid"; print P $$; close P; until (-e "go") { print ++$n, "\\n"; select undef, undef, undef, 0.005 } print "end\\n"'`;
   const inOrder = `awk '$1 != NR && $1 != "end" { print "line " NR " is " $1; exit } { last = $1 } END { print last }'`;

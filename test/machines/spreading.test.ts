@@ -17,7 +17,7 @@ exec awk 'BEGIN { do { for (j = 0; j < 700000; j++) s += j % 7; n++ } while ((ge
 my $memory = "x" x 12e6;
 print "begun\\n";
 open(my $pid, ">", "pid") or die; print $pid $$; close $pid;
-until (-e "go") { my $time = pack("qq", 2, 0); syscall(35, $time, 0) == 0 or die "woken: $!" }
+until (-e "go") { my $time = pack("qq", 20, 0); syscall(35, $time, 0) == 0 or die "woken: $!" }
 mkdir "results" or die "mkdir: $!";
 open(my $result, ">", "results/one") or die "open: $!"; print $result "of $<\\n"; close $result or die;
 print "ended\\n";

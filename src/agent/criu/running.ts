@@ -19,8 +19,9 @@ import { parseDumpStatistics } from './criu-words.ts';
 import { packImages } from './images.ts';
 import { filesIn, lineOf } from './job-directory.ts';
 import { type Passport, writeRecord } from './job-record.ts';
-import { mendImages, type Waits, waitsOf } from './mending.ts';
+import { mendImages } from './mending.ts';
 import { codeOf, type ProcessStat, parseMemory, parseProcessStat, recipients, textNow } from './processes.ts';
+import { letSleepOn, type Sleeper, sleepersOf, wouldBeWoken } from './sleepers.ts';
 import { writtenSince } from './soft-dirty.ts';
 import { leadsSession } from './terminal.ts';
 
@@ -45,6 +46,8 @@ export class Job implements RunningJob {
   private rounds = 0;
   /** The code that the job's processes had when they were restored here; none for a job that began here, or that another agent took in. */
   private restoredCode: ReadonlySet<string | undefined> = new Set();
+  /** The threads that slept when the job was last frozen. */
+  private sleepers: readonly Sleeper[] = [];
   private away = false;
   private isRemoved = false;
   private readonly look: (body: Body) => Promise<readonly Obstacle[]>;
@@ -118,6 +121,10 @@ export class Job implements RunningJob {
     return this.look(this.body);
   }
 
+  mayBeCopied(): boolean {
+    return !wouldBeWoken(this.body.cgroup);
+  }
+
   async copy(pages: TakePages): Promise<Round> {
     const round = this.rounds + 1;
     const directory = await this.imageDirectory(round);
@@ -136,8 +143,8 @@ export class Job implements RunningJob {
     const directory = await this.imageDirectory(this.rounds + 1);
     return this.withDumper('dump', { directory, previous: this.previous(), pages }, (dumper) => {
       begun();
-      return this.freezeToSave(async (waits) => {
-        await this.dump(dumper, directory, waits);
+      return this.freezeToSave(async () => {
+        await this.dump(dumper, directory);
         return packImages(await filesIn(directory));
       });
     });
@@ -156,17 +163,18 @@ export class Job implements RunningJob {
   }
 
   /** Freezes the job, and lets `save` make its images. The caller decides how the frozen job goes on. If this fails, the job runs on. */
-  private async freezeToSave(save: (waits: Waits) => Promise<Buffer>): Promise<FrozenJob> {
-    const waits = waitsOf(this.body.cgroup.threads());
+  private async freezeToSave(save: () => Promise<Buffer>): Promise<FrozenJob> {
+    const before = sleepersOf(this.body.cgroup.threads());
     await this.body.cgroup.freeze();
     let unread = Buffer.alloc(0);
     try {
+      this.sleepers = sleepersOf(this.body.cgroup.threads(), before);
       this.output.drain();
       this.errors?.drain();
       unread = Buffer.concat([await this.input.take(), ...(await this.unreadAfterEnd())]);
       await writeFile(join(this.body.directory, unreadName), unread);
       await writeRecord(this.body, 'frozen');
-      const images = await save(waits);
+      const images = await save();
       return this.frozen(images, unread);
     } catch (error) {
       await this.unfreeze(unread);
@@ -210,7 +218,7 @@ export class Job implements RunningJob {
     if (this.away) return;
     this.input.release(unread);
     await writeRecord(this.body, 'running');
-    await this.body.cgroup.thaw();
+    await letSleepOn(this.sleepers).finally(() => this.body.cgroup.thaw());
     await this.forgetRounds();
   }
 
@@ -235,8 +243,8 @@ export class Job implements RunningJob {
     const images = join(directory, 'images');
     await mkdir(images, { recursive: true, mode: 0o700 });
     const standing = await this.withDumper('dump', { directory: images, previous: undefined, pages: undefined }, (dumper) =>
-      this.freezeToSave(async (waits) => {
-        await this.dump(dumper, images, waits);
+      this.freezeToSave(async () => {
+        await this.dump(dumper, images);
         return Buffer.alloc(0);
       }),
     );
@@ -249,10 +257,10 @@ export class Job implements RunningJob {
   }
 
   /** Lets criu dump the frozen job into `images`, and makes them ready to be restored. */
-  private async dump(dumper: Dumper, images: string, waits: Waits): Promise<void> {
+  private async dump(dumper: Dumper, images: string): Promise<void> {
     const { cgroup, pipes, cpuTime } = this.body;
     await dumper.dump();
-    await mendImages(images, waits);
+    await mendImages(images, this.sleepers);
     await writeFile(join(images, passportName), JSON.stringify({ pipes, cpuTime: cpuTime + cgroup.cpuTime() } satisfies Passport));
   }
 

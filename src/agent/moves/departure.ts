@@ -116,7 +116,7 @@ export function depart(options: DepartureOptions): Departure {
   };
 
   const copyRounds = async (): Promise<void> => {
-    while (options.precopy && anotherRound(hosted.memory, rounds)) {
+    while (options.precopy && anotherRound(hosted.memory, rounds) && job.mayBeCopied?.() !== false) {
       await fault('copy', id);
       const before = now();
       const round = await carry((pages) => job.copy(pages));

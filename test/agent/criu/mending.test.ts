@@ -1,8 +1,9 @@
 // Tests the reading and writing of criu's protobuf messages, and what is changed in them.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { restartedCall, waitingAgain, withoutSize } from '../../../src/agent/criu/mending.ts';
+import { waitingAgain, withoutSize } from '../../../src/agent/criu/mending.ts';
 import { changedAt, type Message, messageAt, numberAt, readMessage, writeMessage } from '../../../src/agent/criu/protobuf.ts';
+import { placeOf, restartedCall } from '../../../src/agent/criu/sleepers.ts';
 import { WireError } from '../../../src/base/errors.ts';
 import { untilFuzzed } from '../../support/fuzz.ts';
 
@@ -48,20 +49,19 @@ test('a file that is only read keeps its size, by which another file of that nam
   expect(withoutSize(entry)).toEqual(entry);
 });
 
-const fieldOf = { r10: 8, ax: 11, dx: 13, si: 14, di: 15, call: 16, ip: 17, sp: 20 } as const;
+const fieldOf = { r10: 8, ax: 11, dx: 13, si: 14, di: 15, ip: 17, sp: 20 } as const;
 const thread = (values: Partial<Record<keyof typeof fieldOf, bigint>>): Message =>
   Object.entries(fieldOf).map(([name, field]) => [field, { ax: -4n, ip: 102n, sp: 9n, di: 1n, ...values }[name] ?? 0n]);
 
 test.each([
-  ['poll is called again', { call: 7n }, { ax: 7n, ip: 100n }],
-  ['nanosleep sleeps for the time that is left', { call: 35n, si: 50n }, { ax: 35n, ip: 100n, di: 50n }],
-  ['clock_nanosleep does so too', { call: 230n, dx: 40n, r10: 50n }, { ax: 230n, ip: 100n, dx: 50n }],
-  ['a sleep that was stopped before is known by its place', { call: 219n }, { ax: 35n, ip: 100n }],
-  ['an unknown call that was stopped before stays interrupted', { call: 219n, sp: 8n }, {}],
-  ['a read that a signal has interrupted stays so', { call: 0n }, {}],
-  ['a poll that has ended stays so', { call: 7n, ax: 0n }, {}],
-])('%s', (_, before, change) => {
-  expect(waitingAgain(thread(before), new Map([['1 0 0 9 102', 35n]]))).toEqual(thread({ ...before, ...change }));
+  ['poll is called again', 7n, {}, { ax: 7n, ip: 100n }],
+  ['nanosleep sleeps for the time that is left', 35n, { si: 50n }, { ax: 35n, ip: 100n, di: 50n }],
+  ['clock_nanosleep does so too', 230n, { r10: 60n }, { ax: 230n, ip: 100n, dx: 60n }],
+  ['another thread that a signal has interrupted stays so', 7n, { sp: 8n }, {}],
+  ['a poll that has ended stays so', 7n, { ax: 0n }, {}],
+])('%s', (_, call, before: Parameters<typeof thread>[0], change) => {
+  const sleeper = { thread: 1, call, place: placeOf(1n, before.si ?? 0n, 0n, 9n, 102n) };
+  expect(waitingAgain(thread(before), [sleeper])).toEqual(thread({ ...before, ...change }));
 });
 
 test.each([
@@ -69,8 +69,8 @@ test.each([
   ['futex_wait_queue', 0x7000n, 202n],
   ['do_syscall_64', 1n, 230n],
   ['do_syscall_64', 0x7000n, 35n],
-  ['0', 1n, 219n],
-  ['do_signal_stop', 1n, 219n],
+  ['0', 1n, undefined],
+  ['do_signal_stop', 1n, undefined],
 ])('a thread that has been stopped and sleeps in %s with the first argument %s is in call %s', (sleepsIn, first, call) => {
   expect(restartedCall(sleepsIn, first)).toBe(call);
 });
