@@ -13,6 +13,7 @@ beforeAll(async () => {
   );
   lab = await labOf(directory, { machines });
   await until(directory, ['n1', 'n2'], ({ agent }) => agent?.takesJobs === true && agent.counts.alive === 1, 600);
+  await Promise.all(['n1', 'n2'].map((node) => on(node, 'until [ -e /hpc/info/self ]; do sleep 1; done')));
 });
 afterAll(() => lab?.down());
 
@@ -23,7 +24,7 @@ const finish = 'sleep 3; touch /run/enough; wait $P; echo $?; cat /run/said';
 const on = (node: string, line: string) => onConsole(lab, node, line, 300);
 
 test('a job of the newer PC stays there, and is told what the older one lacks', async () => {
-  expect(await on('n2', `${begin('mosrun')}; migrate $P n1 2>&1; ${finish}`)).toMatch(/the processor here lacks .*\n0\nright$/s);
+  expect(await on('n2', `${begin('mosrun')}; migrate $P n1 2>&1; ${finish}`)).toMatch(/^migrate: .*the processor here lacks .*\n0\nright$/s);
 });
 
 test('with --portable it runs on the older PC, and comes back', async () => {

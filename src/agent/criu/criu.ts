@@ -184,7 +184,19 @@ export async function startRestorer({ places, spec, directory, cgroup, ends }: R
   const at = join(directory, 'root');
   const action = join(directory, 'standing');
   await writeFile(action, standing(cgroup, join(places.cgroups, holders)), { mode: 0o700 });
-  const args = [...commonOptions, '-d', '--pidfile', join(directory, 'pid'), '--root', at, ...boundMounts(places, spec, root), '--action-script', action];
+  // The agents have compared the instructions that the job can use (job/versions.ts). criu would also refuse registers that it never touches.
+  const args = [
+    ...commonOptions,
+    '--cpu-cap=none',
+    '-d',
+    '--pidfile',
+    join(directory, 'pid'),
+    '--root',
+    at,
+    ...boundMounts(places, spec, root),
+    '--action-script',
+    action,
+  ];
   const fds = [ends.input, ends.output, ends.status, ends.errors].filter((fd) => fd !== undefined);
   const words = ['--mount', '--propagation', 'private', 'sh', '-c', restoreScript, 'farm-restore', cgroup, root, at, ...args];
   const { child, ended } = startCriu('unshare', words, ['pipe', 'pipe', 'pipe', ...fds]);
