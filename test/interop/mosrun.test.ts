@@ -426,7 +426,8 @@ describe('a program', () => {
   });
 
   test('stands when its mosrun is stopped by SIGSTOP, and goes on with it', async () => {
-    const said = sh('echo $$ > stops.pid; exec mosrun -2 sh -c "echo \\$\\$ > stands; until [ -e over ]; do sleep 0.1; done; echo went on"');
+    // Not dash: stopped amid a vfork(2), it would wait for its stopped child in state D.
+    const said = sh('echo $$ > stops.pid; exec mosrun -2 bash -c "echo \\$\\$ > stands; until [ -e over ]; do sleep 0.1; done; echo went on"');
     await expect.poll(() => existsSync(join(top, 'stands')) && readFileSync(join(top, 'stands'), 'utf8'), { timeout: 10_000 }).toMatch(/\n/);
     const [pid, program] = ['stops.pid', 'stands'].map((name) => Number(readFileSync(join(top, name), 'utf8')));
     process.kill(Number(pid), 'SIGSTOP');
