@@ -1,5 +1,5 @@
 // The program that an adopted process goes on as at home. It keeps the pid, the parent, the terminal and the descriptors that others share.
-// It speaks with the agent through the same FIFOs as mosrun, and through them with the relay in the job (relay-script.ts).
+// The deputy speaks with the agent through the same FIFOs as mosrun, and through them with the relay in the job (relay-script.ts).
 import { framesScript } from './frames-script.ts';
 
 /**
