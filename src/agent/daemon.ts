@@ -62,7 +62,7 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
     fail = resolve;
   });
   const restart = (why: string) => fail(new FarmError('agent.restart', why));
-  const guests = (movable?: 'movable'): number => peers?.migration?.guests(movable) ?? 0;
+  const guests = (): number => peers?.migration?.guests() ?? 0;
   const way = giveWay({ rule: config.peopleFirst, flags: () => state.get().flags, guests, tell: () => membership?.tell(), now, log });
   const own = ownFacts({ state, flags: way.flags, sampler, guests, version: agentVersion, now });
   const composeReport = reportComposer(now);
@@ -238,7 +238,7 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
     async stop() {
       if (ending.signal.aborted) return;
       ending.abort();
-      await way.close();
+      way.close();
       clearInterval(looks);
       endSpeed();
       map.close();

@@ -1,23 +1,20 @@
-// Sends guests away while somebody sits at this node, and before the node is shut down. docs/balancing.md
-// Both show as the flags `block` and `expel`, which the balancers of all nodes know; what an administrator has set is kept apart.
-import { setTimeout as delay } from 'node:timers/promises';
+// Sends guests away while somebody sits at this node. docs/balancing.md
+// That shows as the flags `block` and `expel`, which the balancers of all nodes know; what an administrator has set is kept apart.
 import { sentence } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { AdminFlags } from '../cluster/entry.ts';
 import { watchPresence } from './machine/presence.ts';
-import { isStopping } from './machine/system.ts';
 import type { PeopleFirst } from './settings/openmosix-config.ts';
 
-/** Pause between two looks, and longest time that a shutdown waits for guests to leave, in milliseconds. farm-agent.service allows for it. */
-const [lookEvery, shutdownPatience] = [1000, 90_000];
+/** Pause between two looks, in milliseconds. */
+const lookEvery = 1000;
 
 export interface GivingWayOptions {
   /** Undefined if guests stay when somebody sits down. */
   readonly rule: PeopleFirst | undefined;
   /** Returns the flags that an administrator has set. */
   readonly flags: () => AdminFlags;
-  /** Returns the number of guests; `movable`: of those that nothing holds here. */
-  readonly guests: (movable?: 'movable') => number;
+  readonly guests: () => number;
   /** Tells the cluster that the flags have changed. */
   readonly tell: () => void;
   readonly now: () => number;
@@ -28,13 +25,12 @@ export interface GivingWay {
   /** Returns the flags that hold now. */
   flags(): AdminFlags;
   isSeated(): boolean;
-  /** Ends the looks. If the machine is being shut down, settles when the guests have left. */
-  close(): Promise<void>;
+  close(): void;
 }
 
 export function giveWay({ rule, flags, guests, tell, now, log }: GivingWayOptions): GivingWay {
   const presence = rule === undefined ? undefined : watchPresence(rule, { now });
-  let [isSeated, isShutDown] = [false, false];
+  let isSeated = false;
   const timer = presence === undefined ? undefined : setInterval(look, lookEvery).unref();
 
   function look(): void {
@@ -53,15 +49,10 @@ export function giveWay({ rule, flags, guests, tell, now, log }: GivingWayOption
 
   return {
     isSeated: () => isSeated,
-    flags: () => (isSeated || isShutDown ? { ...flags(), block: true, expel: flags().expel || guests() > 0 } : flags()),
-    async close() {
+    flags: () => (isSeated ? { ...flags(), block: true, expel: flags().expel || guests() > 0 } : flags()),
+    close() {
       clearInterval(timer);
       presence?.close();
-      if (guests('movable') === 0 || !(await isStopping())) return;
-      isShutDown = true;
-      tell();
-      for (const end = now() + shutdownPatience; guests('movable') > 0 && now() < end; ) await delay(lookEvery / 4);
-      log('info', 'guests.sent', { left: guests() });
     },
   };
 }

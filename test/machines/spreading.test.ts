@@ -79,12 +79,3 @@ test('a program in a home of mode 700, which root may not enter, moves and write
   expect(['said', 'results/one'].map((name) => readFileSync(join(home, name), 'utf8'))).toEqual(['begun\nended\nstatus 3\n', 'of 1000\n']);
   expect(statSync(join(home, 'results', 'one'))).toMatchObject({ uid: 1000, gid: 1000 });
 });
-
-test('a node that is shut down sends its guest away first', async () => {
-  await n1('rm -f /run/enough; loop > /run/loop.1 & LOOPS=$!; sleep 1; echo 1 > /hpc/jobs/$LOOPS/lock; migrate $LOOPS 3', 300);
-  expect(await places()).toEqual(['3']);
-  await three.on('n3', '(sleep 2; systemctl start --no-block poweroff.target) > /dev/null 2>&1 &');
-  await expect.poll(places, patiently).toEqual(['0']);
-  expect(await n1('touch /run/enough; wait $LOOPS; cat /run/loop.1')).toBe('2100000');
-  await three.lab.power('n3', 'off');
-});

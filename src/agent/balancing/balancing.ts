@@ -70,8 +70,8 @@ export interface Moves extends HomeSide, Placer {
   /** Tells the job's home anew how the job is. */
   tellAgain(id: JobId): void;
   readonly jobs: HostedJobs;
-  /** Counts the jobs here that have another home; `movable`: only those that nothing holds here. */
-  guests(movable?: 'movable'): number;
+  /** Counts the jobs here that have another home. */
+  guests(): number;
   /** Returns the last decision of the balancer, in words. */
   thinks(): string;
   /** Moves a guest, as root of this node has asked. */
@@ -126,8 +126,8 @@ export function startMoves(options: MovesOptions): Moves {
     return [...jobs.values()].map((hosted) => ruleJob(hosted, now()));
   }
 
-  function guests(movable?: 'movable'): number {
-    return [...jobs.values()].filter(({ job, obstacles }) => job.spec.home !== self && (movable === undefined || obstacles.length === 0)).length;
+  function guests(): number {
+    return [...jobs.values()].filter(({ job }) => job.spec.home !== self).length;
   }
 
   /** Lets the person at this node go before the guests that have not left yet, or cannot. A guest that leaves keeps its speed, or its move would crawl. */

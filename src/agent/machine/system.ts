@@ -84,11 +84,3 @@ function systemState(flags: readonly string[], signal: AbortSignal, timeout: num
     });
   });
 }
-
-/** Returns true if systemd is shutting the machine down; false where there is no systemd. */
-export function isStopping(): Promise<boolean> {
-  return new Promise((resolve) => {
-    // systemctl ends with a status other than 0 for every state but `running`.
-    execFile('systemctl', ['is-system-running'], { timeout: 10_000 }, (_error, said) => resolve(said.trim() === 'stopping'));
-  });
-}
