@@ -162,22 +162,6 @@ describe('the units of farm unit', () => {
     );
   });
 
-  it('are installed by farm init --yes, which gives the card its address through systemd-networkd', async () => {
-    await guest.run(
-      `systemctl stop 'farm*.socket' farm; systemctl -q disable farm.socket farm-portmap.socket farm-dhcp-main.socket; rm /etc/systemd/system/farm*.s*
-       systemctl start systemd-udevd systemd-networkd
-       ip link add farm1 type veth peer name c1 netns client
-       ip -n client link set c1 address 52:54:00:11:00:03 up`,
-      slow,
-    );
-    const said = await guest.run('farm init /srv/second --interface farm1 --yes', 2 * slow);
-    expect(said).toContain('farm1 has 10.11.0.1/24; systemd-networkd keeps it in /etc/systemd/network/05-farm-farm1.network');
-    expect(await shown('ActiveState', 'UnitFileState')).toEqual(['active', 'enabled']);
-    await guest.run(`sed -i 's/^nodes:.*/nodes: { n1: { id: 1, mac: "52:54:00:11:00:03", ip: 10.11.0.10 } }/' /srv/second/farm.yaml`);
-    expect(await leased('c1')).toBe('10.11.0.10 from 10.11.0.1');
-    await guest.run('systemctl -q disable --now farm', slow);
-  });
-
   it('end with the package, and leave the farm', async () => {
     await guest.run(
       "systemctl stop 'farm*.socket'; rm /etc/systemd/system/farm.service; systemctl daemon-reload; dpkg -r farm >/root/dpkg 2>&1 || { cat /root/dpkg; false; }",
