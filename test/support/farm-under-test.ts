@@ -49,6 +49,8 @@ export function makeFarm(name: string, image = 'debian-13'): string {
     .replace('    image: debian-13', `    image: ${image}`)
     .replace(/^ {4}shared:.*\n/m, '');
   writeFileSync(config, text.replace('    # console_login: true', '    console_login: true'));
+  // The loops with which tests make a load have to stay on their node.
+  writeFileSync(config, readFileSync(config, 'utf8').replace(/^ {4}openmosix: .*\n/m, ''));
   // Instead of bash, which draws over what it prints: a shell without prompt, echo and line editing, and without the kernel's messages amid its lines.
   const root = join(directory, 'overlays', 'root', 'root');
   mkdirSync(root, { recursive: true });
