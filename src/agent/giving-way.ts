@@ -1,5 +1,5 @@
 // Sends guests away while somebody sits at this node. docs/balancing.md
-// That shows as the flags `block` and `expel`, which the balancers of all nodes know; what an administrator has set is kept apart.
+// The node then has the flags `block` and `expel`, which the balancers of all nodes know; what an administrator has set is kept apart.
 import { sentence } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { AdminFlags } from '../cluster/entry.ts';
