@@ -44,6 +44,7 @@ beforeAll(async () => {
   const shared = [{ path: '/home', squash: 'none' }, '/srv/data', { path: '/opt', access: 'ro' }];
   text.setIn(['profiles'], { default: { console_login: true, shared }, ram: { console_login: true, shared, root: 'ram' } });
   text.setIn(['nodes'], { n1: { id: 1, mac: macs.n1, ip: '10.11.0.11' }, n2: { id: 2, mac: macs.n2, ip: '10.11.0.12', profile: 'ram' } });
+  text.setIn(['users'], { quinn: { uid: 1500, quota: '1m' } });
   writeFileSync(config, String(text));
   lab = await labOf(directory, {
     machines: Object.entries(macs).map(([name, address]) => ({ name, mac: address, memoryMiB: name === 'n2' ? 768 : 512, firmware: 'bios' as const })),
@@ -86,6 +87,16 @@ describe('two nodes with the same shared paths', () => {
     expect(await onConsole(lab, 'n1', 'touch /srv/data/x 2>&1; touch /opt/x 2>&1; ls /opt /srv/data')).toBe(
       "touch: cannot touch '/srv/data/x': Permission denied\ntouch: cannot touch '/opt/x': Read-only file system\n/opt:\n\n/srv/data:",
     );
+  });
+
+  it('keep a user to one quota on both', async () => {
+    const quinn = (line: string) => `setpriv --reuid=1500 --regid=1500 --clear-groups sh -c 'cd /home/quinn; ${line}' 2>&1; true`;
+    const write = (name: string) => `dd if=/dev/zero of=${name} bs=600k count=1 conv=fsync status=none && echo written`;
+    expect(await onConsole(lab, 'n1', quinn(write('first')))).toBe('written');
+    expect(await onConsole(lab, 'n2', quinn(write('second')))).toMatch(/Disk quota exceeded$/);
+    expect(await untilLogged('quota.reached', 30)).toMatchObject({ uid: 1500, quota: 1024 ** 2 });
+    expect(await onConsole(lab, 'n2', quinn(`rm first; ${write('second')}`))).toBe('written');
+    expect(farm(directory, 'user', 'usage')).toMatch(/^quinn +\/home +6\d\dK +1\.0M \(6\d %\)$/m);
   });
 });
 

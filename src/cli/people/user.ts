@@ -2,9 +2,10 @@
 import { Command } from 'commander';
 import { userAdd, userImport } from './user-add.ts';
 import { userList, userPasswd, userRemove } from './user-change.ts';
+import { userUsage } from './user-usage.ts';
 
 export function userCommand(): Command {
   const command = new Command('user').description('add, import, list and remove the people who may log in on nodes, and set their passwords');
-  for (const part of [userAdd(), userImport(), userPasswd(), userList(), userRemove()]) command.addCommand(part);
+  for (const part of [userAdd(), userImport(), userPasswd(), userList(), userUsage(), userRemove()]) command.addCommand(part);
   return command;
 }

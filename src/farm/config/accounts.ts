@@ -1,6 +1,7 @@
 // Checks `users:` and `groups:` of farm.yaml, the accounts of people on nodes: docs/decisions/accounts.md.
 import * as z from 'zod';
 import { type Complaint, nearest } from '../../base/complaints.ts';
+import { parseSize } from './quantities.ts';
 import { publicKeyFault } from './ssh-keys.ts';
 
 export interface Group {
@@ -21,6 +22,8 @@ export interface UserAccount {
   readonly sshKeys: readonly string[];
   /** The password's hash, as in crypt(5); undefined if the user cannot log in with a password. */
   readonly password: string | undefined;
+  /** Bytes that the user may have in each shared path, perhaps infinite. If absent, the farm's `user_quota` holds. */
+  readonly quota?: number;
 }
 
 export const sshKeySchema = z.string().superRefine((line, context) => {
@@ -47,6 +50,24 @@ export const pathSchema = z
   .regex(/^(\/[\w.@+-]+)+$/, 'expected a path such as /home/ann')
   .refine((path) => !/\/\.\.?(\/|$)/.test(path), 'expected a path without . and ..');
 
+const quotaWords = 'expected a size such as 500m or 2g, or none';
+export const userQuotaSchema = z.union([z.string(), z.number()], { error: quotaWords }).transform((value, context) => {
+  const bytes = value === 'none' ? Number.POSITIVE_INFINITY : parseSize(value);
+  if (bytes === undefined) context.addIssue({ code: 'custom', message: quotaWords });
+  return bytes ?? z.NEVER;
+});
+
+/** Returns the bytes that users may have in each shared path, by uid, without the users who have no limit. */
+export function userQuotas({
+  users,
+  userQuota,
+}: {
+  readonly users: readonly UserAccount[];
+  readonly userQuota: number | undefined;
+}): ReadonlyMap<number, number> {
+  return new Map(users.flatMap(({ uid, quota = userQuota }) => (quota !== undefined && Number.isFinite(quota) ? [[uid, quota]] : [])));
+}
+
 export const userShape = z.strictObject({
   uid: idSchema,
   group: accountNameSchema.optional(),
@@ -59,6 +80,7 @@ export const userShape = z.strictObject({
   shell: pathSchema.default('/bin/bash'),
   groups: z.array(accountNameSchema).default([]),
   ssh_keys: z.array(sshKeySchema).default([]),
+  quota: userQuotaSchema.optional(),
   password: z
     .string()
     .regex(/^\$[0-9a-z]{1,8}\$[!-9;-~]{8,400}$/, 'expected a hash, as `openssl passwd -6` and `mkpasswd` make it, not the password itself')
@@ -112,6 +134,7 @@ export function accountsOf(userTexts: UserTexts, groupTexts: GroupTexts): Accoun
       groups: [...new Set(text.groups)],
       sshKeys: text.ssh_keys,
       password: text.password,
+      ...(text.quota !== undefined && { quota: text.quota }),
     });
   }
   for (const key of ['name', 'gid'] as const) complaints.push(...twice(groups, key));

@@ -58,6 +58,7 @@ export function checkedFarm(value: unknown, directory: string, plain: ReadonlyMa
       reserve: data.reserve,
       sshKeys: data.ssh_keys,
       users,
+      userQuota: data.user_quota,
       groups,
       usersFromServer: data.users_from_server,
       leaseSeconds: data.lease_time,

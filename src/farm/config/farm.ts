@@ -170,6 +170,8 @@ export interface Farm {
   readonly sshKeys: readonly string[];
   /** Accounts that are on every node, sorted by number. */
   readonly users: readonly UserAccount[];
+  /** Bytes that users without a quota of their own may have in each shared path; undefined or infinite if there is no limit. */
+  readonly userQuota: number | undefined;
   readonly groups: readonly Group[];
   /** The choice of this server's accounts that are on every node, too; undefined if there are none. */
   readonly usersFromServer: ServerUsers | undefined;

@@ -7,7 +7,7 @@ import type { LoaderChoice } from '../../boot/plan.ts';
 import { optionNames, parseCustomOption } from '../../dhcp/custom-options.ts';
 import { powerSchema, powerShapes } from '../../power/setting.ts';
 import { rootAccessShape, sharedSchema, sharedShape } from './access-setting.ts';
-import { groupShape, groupsSchema, sshKeySchema, userShape, usersSchema } from './accounts.ts';
+import { groupShape, groupsSchema, sshKeySchema, userQuotaSchema, userShape, usersSchema } from './accounts.ts';
 import { bootActions } from './actions.ts';
 import { backupSchema, backupShapes } from './backup-setting.ts';
 import { batchSchema, batchShape } from './batch-setting.ts';
@@ -237,6 +237,7 @@ export const farmSchema = z.strictObject({
     .nullish()
     .transform((tags) => tags ?? {}),
   users: usersSchema,
+  user_quota: userQuotaSchema.optional(),
   groups: groupsSchema,
   users_from_server: serverUsersSchema.optional(),
   networks: z.record(nameSchema, networkShape).refine((networks) => Object.keys(networks).length > 0, 'expected at least one network'),

@@ -12,16 +12,23 @@ import type { DiskTree } from '../../tree/disk/disk-tree.ts';
 import { openingDiskTree } from '../../tree/disk/open-disk-tree.ts';
 import { taggedDiskTree } from '../../tree/disk/tagged-disk-tree.ts';
 import { type Tree, TreeError } from '../../tree/tree.ts';
+import { userQuotas } from '../config/accounts.ts';
 import { sharedDirectory, sharedStateDirectory } from '../config/directory.ts';
+import type { Farm } from '../config/farm.ts';
 import type { SharedPath } from '../config/shared.ts';
 import { makeShared } from './shared-origin.ts';
 import { TreeWork } from './tree-work.ts';
+
+/** The settings of a farm that limit what nodes write to shared paths. */
+type Limiting = Pick<Farm, 'reserve' | 'users' | 'userQuota'>;
 
 export class SharedTrees {
   private readonly farm: string;
   private readonly clock: Clock;
   private readonly log: Log;
-  private readonly reserve: () => number;
+  private readonly current: () => Limiting;
+  /** The quotas of the farm that was last looked at: each write asks for them. */
+  private known: { readonly farm: Limiting; readonly quotas: ReadonlyMap<number, number> } | undefined;
   private readonly open = new Map<string, DiskTree>();
   private readonly work = new TreeWork();
   /** Views of trees with tagged names, by client and path. */
@@ -29,12 +36,11 @@ export class SharedTrees {
   /** Paths that could not be opened. The error was logged already. */
   private readonly failed = new Set<string>();
 
-  /** `reserve` returns the number of bytes that nodes leave free on the disk of each path. */
-  constructor(farmDirectory: string, clock: Clock, log: Log, reserve: () => number) {
+  constructor(farmDirectory: string, clock: Clock, log: Log, current: () => Limiting) {
     this.farm = farmDirectory;
     this.clock = clock;
     this.log = log;
-    this.reserve = reserve;
+    this.current = current;
   }
 
   /**
@@ -96,7 +102,14 @@ export class SharedTrees {
       const leftOut = await makeShared(this.farm, path, base);
       if (leftOut !== undefined) this.log('info', 'shared.made', { path, directory, image: base?.version, ...(leftOut.length > 0 && { leftOut }) });
     }
-    const { clock, log, reserve } = this;
-    return await inTurns(openingDiskTree({ directory, state: sharedStateDirectory(this.farm, path), clock, log, reserve }));
+    const { clock, log } = this;
+    const limits = { reserve: () => this.current().reserve, quotas: () => this.quotas() };
+    return await inTurns(openingDiskTree({ directory, state: sharedStateDirectory(this.farm, path), clock, log, ...limits }));
+  }
+
+  private quotas(): ReadonlyMap<number, number> {
+    const farm = this.current();
+    if (this.known?.farm !== farm) this.known = { farm, quotas: userQuotas(farm) };
+    return this.known.quotas;
   }
 }

@@ -68,7 +68,7 @@ export class NodeViews implements NfsExports {
     this.log = log;
     this.images = images;
     this.clock = clock;
-    this.shared = new SharedTrees(live.directory, clock, log, () => live.published.farm.reserve);
+    this.shared = new SharedTrees(live.directory, clock, log, () => live.published.farm);
     this.disk = new DiskSpace(
       () => diskSpace(stateDirectory(live.directory)),
       clock,

@@ -16,6 +16,7 @@ import { attributesFrom, checkName, diskError, type Identity, identityOf, kindOf
 import type { ObjectNumbers } from './object-numbers.ts';
 import type { KnownObject } from './object-table.ts';
 import { OpenDiskFiles } from './open-disk-files.ts';
+import type { OwnerQuotas } from './owner-quotas.ts';
 import { TagIndexes } from './tag-indexes.ts';
 import { Unsynced } from './unsynced.ts';
 import { YoungObjects } from './young.ts';
@@ -28,6 +29,13 @@ const entriesAtOnce = 64;
 
 /** Id in a listing for a mount point, and for an object that was removed before it got a number. No object has this number. */
 const noId: ObjectId = 3;
+
+/** The bounds of what clients may write. */
+export interface DiskLimits {
+  /** Free space of the file system, of which clients must leave a reserve. */
+  readonly freeSpace?: DiskSpace | undefined;
+  readonly quotas?: OwnerQuotas | undefined;
+}
 
 /** The calls of `Tree` that only read. */
 export class DiskReader {
@@ -46,18 +54,17 @@ export class DiskReader {
   protected readonly sweeping: NodeJS.Timeout;
   protected isClosed = false;
 
-  /** Free space of the file system, of which clients must leave a reserve; undefined if there is none. */
-  protected readonly freeSpace: DiskSpace | undefined;
+  readonly limits: DiskLimits;
   private readonly mounted: Mounted | undefined;
 
-  constructor(rootFd: number, numbers: ObjectNumbers, clock: Clock, isOverlay: boolean, mounted?: Mounted, freeSpace?: DiskSpace) {
+  constructor(rootFd: number, numbers: ObjectNumbers, clock: Clock, isOverlay: boolean, mounted?: Mounted, limits: DiskLimits = {}) {
     const now = () => clock.now();
     this.rootFd = rootFd;
     this.numbers = numbers;
     this.clock = clock;
     this.isOverlay = isOverlay;
     this.mounted = mounted;
-    this.freeSpace = freeSpace;
+    this.limits = limits;
     this.reach = new Locator(rootFd, numbers, now, (parent, directory, name, stat) => this.identify(parent, directory, name, stat), mounted);
     this.files = new OpenDiskFiles(this.reach, !isOverlay);
     this.listings = new Listings(now);
@@ -259,7 +266,7 @@ export class DiskReader {
   }
 
   space(): Space {
-    return this.operation(() => this.freeSpace?.space ?? spaceOf(this.rootFd));
+    return this.operation(() => this.limits.freeSpace?.space ?? spaceOf(this.rootFd));
   }
 
   async stable(): Promise<void> {
@@ -270,6 +277,7 @@ export class DiskReader {
     if (this.isClosed) return;
     this.isClosed = true;
     clearInterval(this.sweeping);
+    await this.limits.quotas?.close();
     await this.stable();
     await this.numbers.close();
     for (const descriptors of this.descriptors) descriptors.close();

@@ -11,6 +11,7 @@ import { applyChange, make } from './make.ts';
 import { rootId } from './numbered-objects.ts';
 import { allocatedOf, checkName, diskError, identityOf } from './object.ts';
 import type { KnownObject } from './object-table.ts';
+import { leastBytes } from './owner-usage.ts';
 
 const toDisk = promisify(fsync);
 
@@ -22,27 +23,38 @@ export class DiskTree extends DiskReader implements Tree {
       const fd = this.files.forWriting(object);
       if (this.isOverlay) this.copiedUp(object, fd);
       this.take(fd, offset, bytes.length);
-      writeFully(fd, bytes, offset);
+      this.counted(
+        fd,
+        (stat) => (replaces(stat, offset + bytes.length) ? 0 : bytes.length),
+        () => writeFully(fd, bytes, offset),
+      );
     });
   }
 
-  /** Throws NOSPC if a write would touch the reserve. A write that only replaces existing bytes needs no room and is always allowed. */
+  /** Throws NOSPC if a write would touch the reserve. */
   private take(fd: number, offset: number, length: number): void {
     try {
-      this.freeSpace?.take(length);
+      this.limits.freeSpace?.take(length);
     } catch (error) {
-      const stat = fstatSync(fd, { bigint: true });
-      if (offset + length > Number(stat.size) || allocatedOf(stat) !== undefined) throw error;
+      if (!replaces(fstatSync(fd, { bigint: true }), offset + length)) throw error;
     }
+  }
+
+  /** Runs `act`, which changes the object behind `fd`, within its owner's quota. */
+  private counted<Result>(fd: number, growth: (before: BigIntStats) => number, act: () => Result): Result {
+    const { quotas } = this.limits;
+    return quotas === undefined ? act() : quotas.changing(fd, growth, act);
   }
 
   create(directory: ObjectId, name: Name, object: NewObject, change: AttributeChange): ObjectId {
     return this.operation(() => {
       const fd = this.reach.directory(directory);
       checkName(name);
-      this.freeSpace?.take(objectBytes);
+      this.limits.freeSpace?.take(objectBytes);
+      if (change.uid !== undefined) this.limits.quotas?.check(change.uid, leastBytes);
       const made = this.changeNames(directory, fd, { added: name }, () => make(fd, name, object, change, this.clock.now()));
       try {
+        this.limits.quotas?.add(made.stat, 1);
         const known = this.identify(directory, fd, name, made.stat);
         this.numbers.setTimes(known, made.times);
         if (object.kind === 'file' || object.kind === 'directory') this.changed(known, made.fd);
@@ -72,7 +84,11 @@ export class DiskTree extends DiskReader implements Tree {
 
   private changeHeld(object: KnownObject, fd: number, change: AttributeChange): void {
     const { kind } = object;
-    const times = applyChange(fd, kind, change, object.times);
+    const times = this.counted(
+      fd,
+      () => 0,
+      () => applyChange(fd, kind, change, object.times),
+    );
     const now = this.copiedUp(object, fd);
     if (change.atime !== undefined || change.mtime !== undefined) this.numbers.setTimes(now, times);
     this.changed(now, fd);
@@ -158,9 +174,11 @@ export class DiskTree extends DiskReader implements Tree {
 
   /** Notes that a name was removed. `stat` is that of its object from before. */
   private lostName(parent: ObjectId, name: Name, stat: BigIntStats): void {
+    const wasLast = stat.nlink <= 1n || stat.isDirectory();
+    if (wasLast) this.limits.quotas?.add(stat, -1);
     const object = stat.dev === this.reach.device ? this.numbers.find(identityOf(stat)) : undefined;
     if (object === undefined) return;
-    if (stat.nlink <= 1n || object.kind === 'directory') this.gone(object);
+    if (wasLast) this.gone(object);
     else this.numbers.left(object, { parent, name });
   }
 
@@ -203,6 +221,11 @@ export class DiskTree extends DiskReader implements Tree {
       closeSync(fd);
     }
   }
+}
+
+/** Returns true if a write that ends at `end` only replaces bytes that are on the disk. Such a write needs no room, and is always allowed. */
+function replaces(stat: BigIntStats, end: number): boolean {
+  return end <= Number(stat.size) && allocatedOf(stat) === undefined;
 }
 
 function removeEmpty(directory: number, name: Name): void {

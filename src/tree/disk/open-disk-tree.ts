@@ -13,6 +13,7 @@ import { spaceOf } from './disk-reader.ts';
 import { DiskTree } from './disk-tree.ts';
 import { identityOf, type Mounted } from './object.ts';
 import { ObjectNumbers } from './object-numbers.ts';
+import { type OwnerLimits, OwnerQuotas } from './owner-quotas.ts';
 
 interface DiskTreeOptions {
   /** The directory to serve, which must exist. */
@@ -27,6 +28,8 @@ interface DiskTreeOptions {
   readonly unborn?: boolean;
   /** Returns the number of bytes that clients must leave free on the file system. If absent, clients may fill it. */
   readonly reserve?: () => number;
+  /** The quotas of owners. If absent, nothing is counted. */
+  readonly quotas?: OwnerLimits;
   /** Serves without the rights of root: all objects belong to the server's own user, and chown(2) fails with PERM. Default false. */
   readonly unprivileged?: boolean;
 }
@@ -89,8 +92,9 @@ export function* openingDiskTree(options: DiskTreeOptions): Steps<DiskTree> {
       replaced: () => log?.('warn', 'tree.replaced', { directory }),
       failed: (error) => log?.('error', 'tree.journal', { directory, error: sentence(error) }),
     });
-    const disk = options.reserve && new DiskSpace(() => spaceOf(root), options.clock, options.reserve);
-    return new DiskTree(root, numbers, options.clock, type === overlayMagic, options.mounted, disk);
+    const freeSpace = options.reserve && new DiskSpace(() => spaceOf(root), options.clock, options.reserve);
+    const quotas = options.quotas && new OwnerQuotas({ directory, limits: options.quotas, clock: options.clock, log });
+    return new DiskTree(root, numbers, options.clock, type === overlayMagic, options.mounted, { freeSpace, quotas });
   } catch (error) {
     closeSync(root);
     throw error;

@@ -1,0 +1,48 @@
+// farm user usage: shows how much each user has in the shared paths, beside the quota.
+import { statSync } from 'node:fs';
+import { Command } from 'commander';
+import { userQuotas } from '../../farm/config/accounts.ts';
+import { loadFarm } from '../../farm/config/config.ts';
+import { sharedDirectory } from '../../farm/config/directory.ts';
+import { withAccounts } from '../../farm/config/server-account-files.ts';
+import { countUsage } from '../../tree/disk/owner-usage.ts';
+import { farmDirectory } from '../options.ts';
+import { sizeText, table } from '../text.ts';
+import { jsonOption, printJson, tell } from './told-users.ts';
+
+interface Usage {
+  readonly name: string;
+  readonly path: string;
+  readonly bytes: number;
+  readonly quota: number | undefined;
+}
+
+export function userUsage(): Command {
+  return new Command('usage')
+    .description('show how much each user has in the shared paths, the most first')
+    .option(...jsonOption)
+    .action(async ({ json }: { readonly json?: boolean }, command: Command) => {
+      const farm = withAccounts(loadFarm(farmDirectory(command)));
+      const quotas = userQuotas(farm);
+      const rows: Usage[] = [];
+      for (const path of new Set(farm.profiles.flatMap(({ shared }) => shared.map((each) => each.path)))) {
+        const directory = sharedDirectory(farm.directory, path);
+        if (isMissing(directory)) continue;
+        const used = await countUsage(directory);
+        for (const { name, uid } of farm.users) if (used.has(uid)) rows.push({ name, path, bytes: used.get(uid) ?? 0, quota: quotas.get(uid) });
+      }
+      rows.sort((one, other) => other.bytes - one.bytes);
+      if (json === true) return printJson(rows);
+      if (rows.length === 0) return tell('no user has files in a shared path');
+      process.stdout.write(table([['LOGIN', 'PATH', 'USED', 'QUOTA'], ...rows.map(cells)]));
+    });
+}
+
+/** Returns true if no node has asked for the path yet. Throws if this user may not look. */
+function isMissing(directory: string): boolean {
+  return statSync(directory, { throwIfNoEntry: false }) === undefined;
+}
+
+function cells({ name, path, bytes, quota }: Usage): readonly string[] {
+  return [name, path, sizeText(bytes), quota === undefined ? '-' : `${sizeText(quota)} (${Math.floor((100 * bytes) / quota)} %)`];
+}

@@ -1,0 +1,133 @@
+// Owners of files in a disk tree are kept to their quotas.
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir, userInfo } from 'node:os';
+import { join } from 'node:path';
+import fc from 'fast-check';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { DiskTree } from '../../../src/tree/disk/disk-tree.ts';
+import { openDiskTree } from '../../../src/tree/disk/open-disk-tree.ts';
+import { countUsage } from '../../../src/tree/disk/owner-usage.ts';
+import { TreeError } from '../../../src/tree/tree.ts';
+import { isRoot } from './world.ts';
+
+const { uid } = userInfo();
+const KiB = 1024;
+const limits = new Map<number, number>();
+let top: string;
+let directory: string;
+let tree: DiskTree;
+let now: number;
+let events: string[];
+
+beforeEach(() => {
+  top = mkdtempSync(join(tmpdir(), 'farm-quotas-'));
+  directory = join(top, 'tree');
+  mkdirSync(directory);
+  [now, events] = [Date.now(), []];
+  limits.clear();
+});
+afterEach(async () => {
+  await tree.close();
+  rmSync(top, { recursive: true });
+});
+
+async function open(quota: number | undefined): Promise<void> {
+  if (quota !== undefined) limits.set(uid, quota);
+  const log = (_level: string, event: string) => void events.push(event);
+  tree = openDiskTree({ directory, state: join(top, 'state'), clock: { now: () => now }, log, quotas: () => limits, unprivileged: !isRoot });
+  await tree.limits.quotas?.counted;
+}
+
+const create = (name: string, owner = uid) => tree.create(tree.root, name, { kind: 'file' }, { uid: owner, mode: 0o600 });
+const fill = (name: string, length: number, offset = 0) => tree.write(tree.lookup(tree.root, name), offset, Buffer.alloc(length, 1));
+
+function outcome(act: () => unknown): string {
+  try {
+    act();
+    return 'done';
+  } catch (error) {
+    if (error instanceof TreeError) return error.code;
+    throw error;
+  }
+}
+
+test('a full owner may overwrite, cut and remove, and then write again; the log names the owner once', async () => {
+  await open(100 * KiB);
+  create('a');
+  create('b');
+  fill('a', 80 * KiB);
+  expect([outcome(() => fill('b', 40 * KiB)), outcome(() => fill('a', 40 * KiB, 80 * KiB))]).toEqual(['DQUOT', 'DQUOT']);
+  expect(outcome(() => fill('a', 80 * KiB))).toBe('done');
+  tree.change(tree.lookup(tree.root, 'a'), { size: 40 * KiB });
+  fill('b', 40 * KiB);
+  tree.rename(tree.root, 'b', tree.root, 'a');
+  fill('a', 40 * KiB, 40 * KiB);
+  expect(events).toEqual(['quota.reached']);
+});
+
+test('files that were there before count, and so do empty ones', async () => {
+  writeFileSync(join(directory, 'old'), Buffer.alloc(88 * KiB, 1));
+  await open(100 * KiB);
+  expect(['a', 'b', 'c'].map((name) => outcome(() => create(name)))).toEqual(['done', 'done', 'DQUOT']);
+});
+
+test('a refusal leads to a count, which finds what was removed on the server', async () => {
+  writeFileSync(join(directory, 'old'), Buffer.alloc(200 * KiB, 1));
+  await open(100 * KiB);
+  rmSync(join(directory, 'old'));
+  now += 10_000;
+  expect(outcome(() => create('a'))).toBe('DQUOT');
+  await tree.limits.quotas?.counted;
+  now = Date.now();
+  expect(outcome(() => create('a'))).toBe('done');
+});
+
+test('a quota that is set while the tree is open counts what was written without one', async () => {
+  await open(undefined);
+  create('a');
+  fill('a', 200 * KiB);
+  limits.set(uid, 100 * KiB);
+  create('b');
+  await tree.limits.quotas?.counted;
+  expect(outcome(() => create('c'))).toBe('DQUOT');
+});
+
+test.runIf(isRoot)('a file that is given away counts for its new owner, and others are not limited', async () => {
+  limits.set(1001, 100 * KiB);
+  await open(undefined);
+  create('a');
+  fill('a', 200 * KiB);
+  create('b', 1001);
+  tree.change(tree.lookup(tree.root, 'a'), { uid: 1001 });
+  expect([1001, 1002].map((owner) => outcome(() => create(`of ${owner}`, owner)))).toEqual(['DQUOT', 'done']);
+});
+
+test('after any changes the room that is left is what a count of all files says', async () => {
+  const quota = 10_000 * KiB;
+  await open(quota);
+  const name = fc.constantFrom('a', 'b', 'c', 'd');
+  const id = (each: string) => tree.lookup(tree.root, each);
+  const changes = fc.oneof(
+    name.map((a) => () => create(a)),
+    fc.tuple(name, fc.nat(50_000), fc.nat(200_000)).map((words) => () => fill(...words)),
+    fc.tuple(name, fc.nat(100_000)).map(
+      ([a, size]) =>
+        () =>
+          tree.change(id(a), { size }),
+    ),
+    fc.tuple(name, name).map(
+      ([a, b]) =>
+        () =>
+          tree.link(id(a), tree.root, b),
+    ),
+    fc.tuple(name, name).map(
+      ([a, b]) =>
+        () =>
+          tree.rename(tree.root, a, tree.root, b),
+    ),
+    name.map((a) => () => tree.remove(tree.root, a)),
+  );
+  for (const change of fc.sample(changes, { seed: 24, numRuns: 500, unbiased: true })) outcome(change);
+  const left = quota - ((await countUsage(directory)).get(uid) ?? 0);
+  expect([left, left + 1].map((bytes) => outcome(() => tree.limits.quotas?.check(uid, bytes)))).toEqual(['done', 'DQUOT']);
+});
