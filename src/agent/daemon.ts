@@ -31,6 +31,8 @@ import { openState } from './settings/kept-state.ts';
 import { readNodeConfig } from './settings/openmosix-config.ts';
 import type { Settings } from './settings/settings.ts';
 import { type Status, serveStatus, statusMembers } from './status.ts';
+import { openDesk } from './tools/desk.ts';
+import { hpcPlace } from './tools/hpc.ts';
 
 /** Version of the agent, equal to the one in package.json, which is not in the bundle. */
 export const agentVersion = '0.1.0';
@@ -118,9 +120,8 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
     const nodes = map.file.map.addresses.size;
     log('info', 'agent.started', { name: settings.name, id: self.id, address: self.address, cluster: settings.cluster, nodes });
     const to = { server: settings.server, port: settings.serverPort };
-    const hpcPlace = settings.hpc?.mountPoint ?? '';
     const incarnation = () => membership?.table.incarnation ?? 0;
-    const answered = orderTaker({ ...to, node: self.id, incarnation, keys: () => key.keys, hpc: hpcPlace, log });
+    const answered = orderTaker({ ...to, node: self.id, incarnation, keys: () => key.keys, hpc: settings.hpc?.mountPoint ?? '', log });
     reporter = startReporter({ ...to, interval: settings.reportInterval, report: () => currentReport(self), answered, log });
   } else {
     log('info', 'agent.apart', { name: settings.name, file: map.file.path });
@@ -166,7 +167,9 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
     });
     const { mountPoint, port } = settings.hpc;
     try {
-      return await startHpc(source, { log, mountPoint, key: key.keys[0], ...(port === undefined ? {} : { port }) });
+      const service = await startHpc(source, { log, mountPoint, key: key.keys[0], ...(port === undefined ? {} : { port }) });
+      if (mountPoint === hpcPlace) ending.signal.addEventListener('abort', openDesk(service.tree, log));
+      return service;
     } catch (error) {
       // The node is a member of the cluster without /hpc, too.
       log('error', 'hpc.absent', { reason: sentence(error) });

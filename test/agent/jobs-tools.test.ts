@@ -154,7 +154,7 @@ describe.each([
   const starting = () => {
     const world = toolWorld();
     world.patience = 1000;
-    world.files.set(`/proc/${pid}/cmdline`, '/bin/sh\0/usr/bin/cpujob\0awk\0');
+    world.files.set(`/proc/${pid}/comm`, 'cpujob\n');
     return world;
   };
 

@@ -1,13 +1,14 @@
 // Runs a tool of the nodes in this process: /hpc is the live tree itself, and the tool's output is kept.
 import { hpcDirectory } from '../../src/agent/hpc/hpc-directory.ts';
-import { openHpc, type TextFiles } from '../../src/agent/tools/hpc.ts';
+import { openHpc } from '../../src/agent/tools/hpc.ts';
+import { ownWorld } from '../../src/agent/tools/own-world.ts';
 import type { Tool, World } from '../../src/agent/tools/tool.ts';
+import { treeFiles } from '../../src/agent/tools/tree-files.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
 import type { Clock } from '../../src/base/clock.ts';
 import { FarmError } from '../../src/base/errors.ts';
 import type { LocalAddress } from '../../src/base/network/local-addresses.ts';
 import { LiveTree } from '../../src/tree/live-tree.ts';
-import { TreeError } from '../../src/tree/tree.ts';
 import { HpcCluster } from './hpc-cluster.ts';
 
 export interface Said {
@@ -18,6 +19,7 @@ export interface Said {
 
 export interface ToolWorld {
   readonly cluster: HpcCluster;
+  readonly tree: LiveTree;
   /** Contents of files outside of /hpc; the tools write there too. */
   readonly files: Map<string, string>;
   hostname: string;
@@ -48,6 +50,7 @@ export function toolWorld(): ToolWorld {
   const files = new Map([['/etc/hosts', '127.0.0.1 localhost\n10.11.0.11 n1\n']]);
   const made: ToolWorld = {
     cluster,
+    tree,
     files,
     hostname: 'n1',
     addresses: [local('lo', '127.0.0.1'), local('eth0', '10.11.0.11')],
@@ -57,7 +60,7 @@ export function toolWorld(): ToolWorld {
       let complaint = '';
       let pauses = 0;
       const world: World = {
-        hpc: openHpc('/hpc', treeFiles(tree)),
+        ...ownWorld(openHpc('/hpc', treeFiles(tree, 0))),
         hostname: made.hostname,
         addresses: () => made.addresses,
         readText(path) {
@@ -86,34 +89,4 @@ export function toolWorld(): ToolWorld {
     },
   };
   return made;
-}
-
-function treeFiles(tree: LiveTree): TextFiles {
-  const find = (path: string) =>
-    path
-      .split('/')
-      .slice(2)
-      .reduce((at, name) => tree.lookup(at, name), tree.root);
-  const asSystem = <Value>(act: () => Value): Value => {
-    try {
-      return act();
-    } catch (error) {
-      if (!(error instanceof TreeError)) throw error;
-      throw Object.assign(new Error(error.message), { code: error.code === 'INVAL' ? 'EINVAL' : `E${error.code === 'ACCES' ? 'ACCES' : error.code}` });
-    }
-  };
-  return {
-    read: (path) =>
-      asSystem(() => {
-        const id = find(path);
-        const bytes = Buffer.alloc(tree.attributes(id).size);
-        return bytes.toString('utf8', 0, tree.read(id, 0, bytes));
-      }),
-    write: (path, text) =>
-      asSystem(() => {
-        const id = find(path);
-        tree.change(id, { size: 0 });
-        tree.write(id, 0, Buffer.from(text));
-      }),
-  };
 }

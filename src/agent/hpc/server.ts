@@ -40,6 +40,7 @@ interface HpcOptions {
 
 export interface HpcService extends Service {
   readonly port: number;
+  readonly tree: LiveTree;
 }
 
 /**
@@ -72,6 +73,7 @@ export async function startHpc(source: HpcSource, options: HpcOptions): Promise<
       : await keepMounted({ service: 'hpc', at: mountPoint, port: nfs.port, path: exportPath, options: hpcMountOptions, log });
   return {
     ...nfs,
+    tree,
     async close() {
       // Unmounting comes first, while the NFS server still answers the kernel.
       await mount?.end();

@@ -8,6 +8,8 @@ import type { HpcJob } from '../hpc/job-files.ts';
 import type { HpcNode } from '../hpc/source.ts';
 import { readJob, readNode, readSelf, type SelfNode } from './hpc-readers.ts';
 
+export const hpcPlace = '/hpc';
+
 /** Flags of `echo >`, but without making files where /hpc is not mounted. */
 const emptied = constants.O_WRONLY | constants.O_TRUNC;
 

@@ -1,6 +1,5 @@
 // Finds the job that a process belongs to.
 // The agent knows a job by the pid of its mosrun. top and ps also show the job's processes, whose cgroup has the job's name: cgroups(7).
-import { basename } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { mosrunNames } from '../home/mosrun-options.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
@@ -48,10 +47,9 @@ export async function begunJob(pid: string, self: number, world: World): Promise
   }
 }
 
-/** Returns true for mosrun, a shell script, whose name is the second word of its command line. */
+/** Returns true for mosrun. The agent may ask this, so the name is read and not the command line, which can wait for the process' memory. */
 function isMosrun(pid: string, { readText }: World): boolean {
-  const [, script = ''] = textOr(readText, `/proc/${pid}/cmdline`).split('\0');
-  return mosrunNames.includes(basename(script));
+  return mosrunNames.includes(textOr(readText, `/proc/${pid}/comm`).trim());
 }
 
 /** Returns the processes of a guest, by their pids on this node. */

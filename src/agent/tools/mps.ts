@@ -1,13 +1,10 @@
 // mps: runs ps(1) and adds the node that each process is on. openMosix mps(1), docs/reference/openmosix.md 3.5.
-import { spawnSync } from 'node:child_process';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
+import { FarmError } from '../../base/errors.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
 import { type Hpc, homeJobs, selfNode } from './hpc.ts';
 import { done, misuse, no, type Tool } from './tool.ts';
 
 export const usage = 'mps [a] [x] [r] [-e] [[-p] PID...] [--ominfo|--ominfol]';
-
-const outputBytesMax = 64 * 1024 * 1024;
 
 /** Finds the node of a process: that of its job, 0 for a process at home, and -1 if this node is not configured. */
 export type Place = (pid: string) => { readonly node: number; readonly job: HpcJob | undefined };
@@ -27,12 +24,14 @@ export function placesOf(hpc: Hpc): Place {
   }
 }
 
-export const mps: Tool = (args, { hpc, out }) => {
+export const mps: Tool = async (args, { hpc, out, ps }) => {
   const info = args.find((arg) => arg === '--ominfo' || arg === '--ominfol');
   const selection = args.filter((arg) => arg !== '--ominfo' && arg !== '--ominfol');
   const bad = selection.find((arg) => !/^(?:[axrulwf]+|[1-9]\d{0,9}|-(?=.)[axrulwfeA]*(?:p[\d,]*)?)$/.test(arg));
   if (bad !== undefined) throw misuse(`"${bad}" is no option of mps`, usage);
-  const listed = runPs(selection.flatMap(chosenBy));
+  // If no process matches, ps prints the heading alone.
+  const listed = await ps(['o', 'pid,tty,stat,time,args', ...selection.flatMap(chosenBy)]);
+  if (!/^ *PID /.test(listed)) throw new FarmError('ps.failed', `ps does not list the processes: ${listed.trim().split('\n')[0]}`);
   out(table(listed, placesOf(hpc), info));
   return /\n./.test(listed) ? done : no;
 };
@@ -42,14 +41,6 @@ function chosenBy(word: string): readonly string[] {
   const [letters = '', pids] = word.replace('-', '').split('p');
   const chosen = letters.replace(/[ulwf]/g, '').replace(/[eA]/g, 'ax');
   return [...(chosen === '' ? [] : [chosen]), ...(pids === undefined ? [] : [`-p${pids}`])];
-}
-
-/** Returns a heading and the processes that match. If none matches, ps prints the heading alone and ends with 1. */
-function runPs(selection: readonly string[]): string {
-  const { error, stdout, stderr } = spawnSync('ps', ['o', 'pid,tty,stat,time,args', ...selection], { encoding: 'utf8', maxBuffer: outputBytesMax });
-  if (error === undefined && stdout !== '') return stdout;
-  const hint = systemCode(error) === 'ENOENT' ? 'apt-get install procps' : undefined;
-  throw new FarmError('ps.failed', `ps does not list the processes: ${error === undefined ? stderr.trim().split('\n')[0] : sentence(error)}`, hint, error);
 }
 
 /**

@@ -1,6 +1,6 @@
 // The interface of all tools: arguments and a world go in, text and an exit status come out.
 // Exit status: 0 done, 1 the answer is no, 2 could not do it.
-import { FarmError } from '../../base/errors.ts';
+import { FarmError, sentence } from '../../base/errors.ts';
 import { type Option, optionsIn } from '../../base/letter-options.ts';
 import type { LocalAddress } from '../../base/network/local-addresses.ts';
 import type { Hpc } from './hpc.ts';
@@ -14,6 +14,8 @@ export interface World {
   readonly readText: (path: string) => string;
   /** Writes a file; `-` is standard output. Throws `FarmError` `file.unwritable`. */
   readonly writeText: (path: string, text: string) => void;
+  /** Returns all that ps(1) prints with these arguments, its complaints too. Throws `FarmError` `ps.failed`. */
+  readonly ps: (args: readonly string[]) => string | Promise<string>;
   readonly out: (text: string) => void;
   readonly complain: (text: string) => void;
   /** Settles after so many milliseconds, or sooner with true when the user interrupts. */
@@ -22,9 +24,31 @@ export interface World {
 
 export type Tool = (args: readonly string[], world: World) => number | Promise<number>;
 
+export interface NamedTool {
+  readonly run: Tool;
+  readonly usage: string;
+}
+
 export const done = 0;
 export const no = 1;
 export const unable = 2;
+
+/** Runs a tool, or shows its usage, and returns the exit status. An error becomes a complaint. */
+export async function runNamed(name: string, { run, usage }: NamedTool, args: readonly string[], world: World): Promise<number> {
+  try {
+    if (!args.includes('--help')) return await run(args, world);
+    world.out(`usage: ${usage.replaceAll('\n', '\n       ')}\n`);
+    return done;
+  } catch (error) {
+    world.complain(complaintOf(name, error));
+    return unable;
+  }
+}
+
+export function complaintOf(name: string, error: unknown): string {
+  const hint = error instanceof FarmError ? error.hint : undefined;
+  return `${name}: ${sentence(error)}\n${hint === undefined ? '' : `  ${hint}\n`}`;
+}
 
 /**
  * Reads the arguments of a tool that takes options only: the letters in `plain`, and the letters in `valued`, which have a value. Throws `FarmError` `usage`.

@@ -1,0 +1,133 @@
+// Runs the quick tools inside of the agent, for the shell script /usr/lib/farm/start, which so need not start Node.js. docs/decisions/hpc.md
+// The script leaves its words in a file that has its pid as name, and has two pipes: descriptor 3 for lines from here, and 4 for the output of ps.
+// The first letter of a line says what it is: `t` the request is taken, `1` output, `2` a complaint, `p` arguments for ps, `x` the exit status.
+import { closeSync, constants, fstatSync, openSync, readSync, rmSync } from 'node:fs';
+import { Socket } from 'node:net';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { FarmError, sentence, systemCode } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { pathOnly } from '../../tree/disk/descriptors.ts';
+import type { Tree } from '../../tree/tree.ts';
+import { statOf, textNow } from '../criu/processes.ts';
+import { makeDeputiesDirectory, watchDeputies } from '../home/deputies-directory.ts';
+import { isShortage } from '../home/deputy-files.ts';
+import { reopen } from '../streams/pipes.ts';
+import { hpcPlace, openHpc } from './hpc.ts';
+import { migrate, usage as migrateUsage } from './migrate.ts';
+import { mosctl, usage as mosctlUsage } from './mosctl.ts';
+import { mps, usage as mpsUsage } from './mps.ts';
+import { listBytesMax, ownWorld } from './own-world.ts';
+import { type NamedTool, runNamed, type World } from './tool.ts';
+import { treeFiles } from './tree-files.ts';
+import { why, usage as whyUsage } from './why.ts';
+
+/** The tools that need neither a terminal nor their user's files. */
+export const quickTools: Readonly<Record<string, NamedTool>> = {
+  mosctl: { run: mosctl, usage: mosctlUsage },
+  mps: { run: mps, usage: mpsUsage },
+  migrate: { run: migrate, usage: migrateUsage },
+  why: { run: why, usage: whyUsage },
+};
+
+/** Most bytes of a request, and most tools that run at once. Further requests wait. */
+const [requestBytesMax, runningMax] = [8192, 100];
+const pipes = { lines: 3, listing: 4 } as const;
+
+interface Request {
+  readonly pid: number;
+  /** The owner of the request's file, whose rights the tool has. */
+  readonly uid: number;
+  readonly name: string;
+  readonly args: readonly string[];
+}
+
+/** Serves requests in `directory` from the tree of /hpc. Returns a function that ends this. Throws system errors where the directory cannot be made. */
+export function openDesk(tree: Tree, log: Log, directory = '/run/farm-agent/tools'): () => void {
+  const running = new Set<Socket>();
+
+  async function take(pid: string): Promise<void> {
+    if (running.size >= runningMax) return;
+    const path = join(directory, pid);
+    let lines: Socket | undefined;
+    try {
+      const request = requestIn(path, Number(pid));
+      if (request === undefined) return;
+      const tool = Object.hasOwn(quickTools, request.name) ? quickTools[request.name] : undefined;
+      if (tool === undefined || textNow(`/proc/${pid}/comm`) !== `${request.name}\n`) throw new FarmError('tool.refused', 'its process is no tool');
+      lines = pipeOf(request, pipes.lines, 'write');
+      running.add(lines);
+      rmSync(path);
+      lines.write('t\n');
+      lines.end(`x${await runNamed(request.name, tool, request.args, worldOf(request, lines, tree))}\n`);
+    } catch (error) {
+      // inotify also tells of the file that was removed here. After a shortage the next look, in a second, tries again.
+      if (systemCode(error) === 'ENOENT' || isShortage(error)) return;
+      log('warn', 'tool.refused', { file: path, reason: sentence(error) });
+      rmSync(path, { recursive: true, force: true });
+    } finally {
+      if (lines !== undefined) running.delete(lines);
+    }
+  }
+
+  makeDeputiesDirectory(directory);
+  const failed = (error: unknown) => log('warn', 'tool.refused', { file: directory, reason: sentence(error) });
+  const unwatch = watchDeputies(directory, { found: (pid) => void take(pid).catch(failed), look() {}, log });
+  return () => {
+    unwatch();
+    for (const lines of running) lines.destroy();
+  };
+}
+
+/** Reads a request: each word ends with NUL, and a line break ends all. Returns undefined while its process still writes it. */
+function requestIn(path: string, pid: number): Request | undefined {
+  const fd = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  try {
+    const stat = fstatSync(fd);
+    if (!stat.isFile() || stat.nlink !== 1 || stat.size > requestBytesMax) throw new FarmError('tool.refused', 'this is no request');
+    const bytes = Buffer.alloc(stat.size);
+    const [name = '', ...args] = bytes.toString('utf8', 0, readSync(fd, bytes)).split('\0');
+    if (args.pop() === '\n') return { pid, uid: stat.uid, name, args };
+    if (statOf(pid) === undefined) throw new FarmError('tool.refused', 'its process has ended');
+    return undefined;
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/** Opens a pipe of the process that asks. The process may have anything under that number, so the file is looked at before it is opened. */
+function pipeOf({ pid, uid }: Request, fd: number, side: 'read' | 'write'): Socket {
+  const held = openSync(`/proc/${pid}/fd/${fd}`, pathOnly);
+  try {
+    const stat = fstatSync(held);
+    if (!stat.isFIFO() || stat.uid !== uid) throw new FarmError('tool.refused', `descriptor ${fd} is no pipe of user ${uid}`);
+    const pipe = new Socket({ fd: reopen('self', held, side), readable: side === 'read', writable: side === 'write' });
+    return pipe.on('error', () => pipe.destroy()); // the process has ended, and wants no answer
+  } finally {
+    closeSync(held);
+  }
+}
+
+function worldOf(request: Request, lines: Socket, tree: Tree): World {
+  const start = statOf(request.pid)?.start;
+  const send = (letter: string) => (text: string) => void lines.write(text.replace(/[^\n]*\n/g, (line) => letter + line));
+  return {
+    ...ownWorld(openHpc(hpcPlace, treeFiles(tree, request.uid))),
+    out: send('1'),
+    complain: send('2'),
+    async ps(args) {
+      const listing = pipeOf(request, pipes.listing, 'read');
+      send('p')(`${args.join(' ')}\n`);
+      let text = '';
+      for await (const piece of listing.setEncoding('utf8')) {
+        text += piece;
+        if (text.length > listBytesMax) throw new FarmError('ps.failed', `ps prints more than ${listBytesMax} bytes`);
+      }
+      return text;
+    },
+    async pause(milliseconds) {
+      await delay(milliseconds);
+      return lines.destroyed || statOf(request.pid)?.start !== start;
+    },
+  };
+}

@@ -1,0 +1,87 @@
+// The quick tools, as a user starts them: the real script /usr/lib/farm/start asks an agent, and gets what the tool's own program would say.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { openDesk, quickTools } from '../../src/agent/tools/desk.ts';
+import { type ToolWorld, toolWorld } from '../support/hpc-tools.ts';
+
+const script = readFileSync(new URL('../../templates/root/usr/lib/farm/start', import.meta.url), 'utf8');
+const isRoot = process.getuid?.() === 0;
+let place: string;
+let world: ToolWorld;
+let close: () => void;
+let events: string[];
+
+beforeEach(() => {
+  place = mkdtempSync(join(tmpdir(), 'farm-desk-'));
+  chmodSync(place, 0o755);
+  writeFileSync(join(place, 'start'), script.replaceAll('/run/farm-agent', place).replaceAll('/usr/bin/node', 'echo node'), { mode: 0o755 });
+  for (const name of [...Object.keys(quickTools), 'mtop']) symlinkSync('start', join(place, name));
+  [world, events] = [toolWorld(), []];
+  close = openDesk(world.tree, (_level, event) => void events.push(event), join(place, 'tools'));
+});
+afterEach(() => {
+  close();
+  rmSync(place, { recursive: true });
+});
+
+function start(line: string, uid?: number) {
+  const child = spawn('bash', ['-c', line], { env: { PATH: `${place}:/usr/bin:/bin` }, cwd: place, uid, stdio: ['ignore', 'pipe', 'pipe'] });
+  const said = { out: '', complaint: '' };
+  child.stdout.on('data', (text) => (said.out += text));
+  child.stderr.on('data', (text) => (said.complaint += text));
+  return { child, said, ended: once(child, 'close').then(([status]) => ({ status, ...said })) };
+}
+
+test.each([
+  ['mosctl', 'whois', '2'],
+  ['mosctl', 'isup', '3'],
+  ['mosctl', 'getload', 'no such\n \\node'],
+  ['mosctl', ''],
+  ['mosctl'],
+  ['why', '4194303'],
+  ['migrate', '1', 'nowhere'],
+  ['mps', '-p', '4194303'],
+  ['mps', '9999999999'],
+])('the agent answers as the program does: %j %j %j', async (name, ...args) => {
+  const { run } = quickTools[name] ?? expect.unreachable();
+  const own = await world.run(run, ...args);
+  const complaint = own.complaint === '' ? '' : `${name}: ${own.complaint}`;
+  expect(await start([name, ...args].map((word) => `'${word}'`).join(' ')).ended).toEqual({ ...own, complaint });
+  expect(readdirSync(join(place, 'tools'))).toEqual(['agent']);
+});
+
+test('mps lists the processes of its user, also to a reader that stops early', async () => {
+  expect((await start('mps -p $$; true').ended).out).toMatch(/^ +PID TTY +NODE STAT +TIME COMMAND\n *\d+ \S+ +0 S.* bash -c mps -p \$\$; true\n$/);
+  expect(await start('{ sleep 0.2; mps ax; echo $? >&2; } | true').ended).toMatchObject({ complaint: '0\n' });
+});
+
+test.runIf(isRoot)('a tool has the rights of its user', async () => {
+  expect(await start('mosctl stay', 1000).ended).toMatchObject({ status: 2, complaint: expect.stringContaining('only root may write /hpc/admin/stay') });
+  expect((await start('mosctl status; mosctl stay; mosctl status').ended).out).toBe('up\nup stay\n');
+});
+
+test.runIf(isRoot)('a tool that waits ends with 1 at Ctrl-C, and with 2 when the agent ends', async () => {
+  Object.assign(world.cluster, { bring() {}, abroad: () => 1 });
+  const [interrupted, left] = [start('exec mosctl bring'), start('exec mosctl bring')];
+  await expect.poll(() => [interrupted, left].map(({ said }) => said.out.split('\n')[0])).toEqual(['1 job is abroad', '1 job is abroad']);
+  interrupted.child.kill('SIGINT');
+  expect((await interrupted.ended).status).toBe(1);
+  close();
+  expect(await left.ended).toMatchObject({ status: 2, complaint: expect.stringContaining('the agent of this node has ended') });
+});
+
+test('Node.js runs the other tools, those for another /hpc, and all where the agent is not to be seen', async () => {
+  expect((await start('mtop; FARM_HPC=/mnt why 1; sh ./why 2').ended).out).toMatch(/^node .*farm-tools.mjs mtop\nnode .*farm-tools.mjs why 1\nnode .*farm-tools.mjs why 2\n$/);
+  writeFileSync(join(place, 'tools/agent'), `${process.pid} 123456789012\n`);
+  expect((await start('mosctl whois').ended).out).toMatch(/^node .*farm-tools.mjs mosctl whois\n$/);
+});
+
+test('files that no tool has written are removed, and nothing is run', async () => {
+  await start(String.raw`printf 'mosctl\0stay\0\n' > tools/${process.pid}; mkdir tools/1; ln -s /etc/passwd tools/2; : > tools/4194303`).ended;
+  await expect.poll(() => readdirSync(join(place, 'tools'))).toEqual(['agent']);
+  expect([events, world.cluster.self().flags.stay]).toEqual([Array(4).fill('tool.refused'), false]);
+});
