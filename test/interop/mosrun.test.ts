@@ -459,7 +459,17 @@ describe('a program', () => {
     await terminal.shows('$ ');
     terminal.type('echo ended $?\n');
     await terminal.shows('ended 0');
+    terminal.type('echo "raw: $(stty -a | grep -c -e -opost)"\n');
+    await terminal.shows('raw: 0');
     await terminal.end();
+  });
+
+  test('gets both of two signals, however closely the second follows the first', async () => {
+    const counter = /* perl */ `my $got = 0; $| = 1; $SIG{$_} = sub { $got++ } for "USR1", "USR2"; print "up\\n";
+      for (1 .. 300) { select undef, undef, undef, 0.001 until $got == 2; $got = 0; print "both\\n" }`;
+    const sender = /* perl */ `my $both; my $pid = open(my $job, "-|", "mosrun", "perl", "-e", $ARGV[0]); <$job>;
+      for my $round (1 .. 300) { kill "USR1", $pid; 1 for 1 .. $round * 40; kill "USR2", $pid; $both += <$job> eq "both\\n" } print $both`;
+    expect(await sh(`exec perl -e '${sender}' '${counter}'`)).toBe('300[0]');
   });
 
   test('is not started with another name than it was given', async () => {
