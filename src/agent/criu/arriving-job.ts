@@ -9,23 +9,10 @@ import { readJson } from '../../base/fields.ts';
 import type { ArrivingJob } from '../job/types.ts';
 import { hurried } from '../machine/precedence.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
-import {
-  type Body,
-  closeEnds,
-  closeSides,
-  type Ends,
-  makeEnds,
-  makePlace,
-  namesOf,
-  type Place,
-  type Places,
-  removePlace,
-  type Sides,
-  sidesOf,
-  startHolder,
-} from './body.ts';
+import { type Body, holders, makePlace, type Place, type Places, removePlace } from './body.ts';
 import type { Cgroup } from './cgroup.ts';
 import { type PageServer, type Restorer, startPageServer, startRestorer } from './criu.ts';
+import { closeEnds, closeSides, type Ends, namesOf, type Sides, startHolder } from './holder.ts';
 import { unpackImages } from './images.ts';
 import { readPassport, writeRecord } from './job-record.ts';
 import { type Job, passportName, unreadName } from './running.ts';
@@ -70,10 +57,10 @@ export class Arrival implements ArrivingJob {
   /** Starts everything that a restore needs before the job stands still: the user waits for every process that is started later. */
   private async prepare(): Promise<Ends> {
     const { places, spec, directory } = this;
-    const ends = await makeEnds(spec);
+    const { holder, ends, sides } = await startHolder(directory, join(places.cgroups, holders), spec.streams === 'separate');
+    this.holder = holder;
+    this.sides = sides;
     try {
-      this.holder = await startHolder(places, directory, ends);
-      this.sides = sidesOf(ends);
       const given = { input: ends.input.reader, output: ends.output.writer, errors: ends.errors?.writer, status: ends.status.writer };
       this.restorer = await startRestorer({ places, spec, directory, cgroup: this.cgroup.path, ends: given });
       return ends;

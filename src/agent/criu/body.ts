@@ -1,17 +1,14 @@
-// The parts of a job on one node: a directory, a cgroup, a first process, and a shell that holds its pipes.
+// The parts of a job on one node: a directory, a cgroup, a first process, and a process that holds its pipes.
 // They outlive the agent, and the next agent finds them again.
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { isJobId, type JobId } from '../../cluster/job-id.ts';
 import type { RootOf } from '../job/types.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
-import { makePipes, type Pipe, reopen } from '../streams/pipes.ts';
 import { Cgroup } from './cgroup.ts';
-import { holderScript } from './init.ts';
 
 /** The places where the job engine keeps its jobs. */
 export interface Places {
@@ -49,14 +46,6 @@ export interface Body {
   readonly pipes: PipeNames;
   /** Processor time that the job has used on other nodes, in milliseconds. */
   readonly cpuTime: number;
-}
-
-/** Both ends of all pipes of a job. The agent has them open only while it starts or restores the job. */
-export interface Ends {
-  readonly input: Pipe;
-  readonly output: Pipe;
-  readonly errors: Pipe | undefined;
-  readonly status: Pipe;
 }
 
 /** The directory and the cgroup of one job. */
@@ -105,79 +94,6 @@ export function endProcess(pid: number, signal: NodeJS.Signals = 'SIGKILL'): voi
   } catch (error) {
     if (systemCode(error) !== 'ESRCH') throw error;
   }
-}
-
-export async function makeEnds(spec: JobSpec): Promise<Ends> {
-  const separate = spec.streams === 'separate';
-  const [input, output, status, errors] = await makePipes(separate ? 4 : 3);
-  if (input === undefined || output === undefined || status === undefined) throw new FarmError('job.pipes', 'there are no pipes');
-  return { input, output, errors, status };
-}
-
-export function closeEnds({ input, output, errors, status }: Ends): void {
-  for (const pipe of [input, output, errors, status]) {
-    if (pipe === undefined) continue;
-    closeSync(pipe.reader);
-    closeSync(pipe.writer);
-  }
-}
-
-export function namesOf({ input, output, errors, status }: Ends): PipeNames {
-  return { input: input.name, output: output.name, errors: errors?.name, status: status.name };
-}
-
-/** The agent's own descriptors for its side of a job's pipes. They do not block. */
-export interface Sides {
-  /** Undefined if the input has ended. */
-  readonly input: number | undefined;
-  /** Undefined if nobody reads the output any more. */
-  readonly output: number | undefined;
-  readonly errors: number | undefined;
-}
-
-export function sidesOf({ input, output, errors }: Ends): Sides {
-  return {
-    input: reopen('self', input.writer, 'write'),
-    output: reopen('self', output.reader, 'read'),
-    errors: errors === undefined ? undefined : reopen('self', errors.reader, 'read'),
-  };
-}
-
-/** Opens the agent's side of the pipes of a job that a previous agent started or took over. */
-export function sidesOfHolder(holder: number, separate: boolean): Sides {
-  return {
-    input: reopened(holder, held.input, 'write'),
-    output: reopened(holder, held.output, 'read'),
-    errors: separate ? reopened(holder, held.errors, 'read') : undefined,
-  };
-}
-
-/** Returns undefined for a pipe that is not in use any more. ENXIO: nobody reads the input. ENOENT: the holder has closed the pipe. */
-function reopened(holder: number, fd: number, side: 'read' | 'write'): number | undefined {
-  try {
-    return reopen(holder, fd, side);
-  } catch (error) {
-    if (['ENXIO', 'ENOENT'].includes(systemCode(error) ?? '')) return undefined;
-    throw error;
-  }
-}
-
-export function closeSides({ input, output, errors }: Sides): void {
-  for (const fd of [input, output, errors]) if (fd !== undefined) closeSync(fd);
-}
-
-/** Descriptors of the pipes in the holder, the same as in `holderScript`. */
-const held = { input: 3, output: 4, errors: 5 } as const;
-
-/** Starts the holder: a shell that keeps the agent's side of the pipes open when the agent ends. */
-export async function startHolder(places: Places, directory: string, ends: Ends): Promise<number> {
-  const holder = spawn('/bin/sh', ['-c', holderScript, 'farm-job-pipes', directory, join(places.cgroups, holders)], {
-    stdio: ['ignore', 'ignore', 'ignore', ends.input.writer, ends.output.reader, ends.errors?.reader ?? 'ignore', ends.status.reader],
-    detached: true,
-    env: { PATH: systemPath, FARM_JOB: directory },
-  });
-  holder.unref();
-  return spawned(holder);
 }
 
 /** Name of the cgroup in which all holders are. */

@@ -8,22 +8,8 @@ import type { JobEngine, RootOf, RunningJob } from '../job/types.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import type { Obstacle } from '../messages/jobs.ts';
 import { Arrival } from './arriving-job.ts';
-import {
-  type Body,
-  closeEnds,
-  closeSides,
-  type Ends,
-  holders,
-  makeEnds,
-  makePlace,
-  namesOf,
-  type Place,
-  type Places,
-  removePlace,
-  type Sides,
-  sidesOf,
-  startHolder,
-} from './body.ts';
+import { type Body, holders, makePlace, type Place, type Places, removePlace } from './body.ts';
+import { closeEnds, closeSides, type Ends, type Held, namesOf, type Sides, startHolder } from './holder.ts';
 import { writeRecord } from './job-record.ts';
 import { freshBeginning, launch } from './launch.ts';
 import { lookAt } from './look.ts';
@@ -83,15 +69,12 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
 
   const make: JobEngineService['make'] = async (spec, begin, recorded) => {
     const place = await makePlace(places, spec.id);
-    let holder: number | undefined;
-    let sides: Sides | undefined;
+    let held: Held | undefined;
     try {
-      const ends = await makeEnds(spec);
+      held = await startHolder(place.directory, join(places.cgroups, holders), spec.streams === 'separate');
+      const { holder, ends, sides } = held;
       try {
-        holder = await startHolder(places, place.directory, ends);
-        sides = sidesOf(ends);
-        const pid = await begin(place, ends);
-        const body: Body = { spec, ...place, pid, holder, pipes: namesOf(ends), cpuTime: 0 };
+        const body: Body = { spec, ...place, pid: await begin(place, ends), holder, pipes: namesOf(ends), cpuTime: 0 };
         await writeRecord(body, 'running');
         await recorded?.(place);
         return build(body, sides);
@@ -99,8 +82,8 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
         closeEnds(ends);
       }
     } catch (error) {
-      if (sides !== undefined) closeSides(sides);
-      await removePlace(places, spec.id, holder);
+      if (held !== undefined) closeSides(held.sides);
+      await removePlace(places, spec.id, held?.holder);
       throw error;
     }
   };

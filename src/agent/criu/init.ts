@@ -1,4 +1,4 @@
-// The scripts around a job's program: its first process, the holder of its pipes, and the program's start. Pure text.
+// The scripts around a job's program: its first process, and the program's start. Pure text.
 import { FarmError } from '../../base/errors.ts';
 import { hurried } from '../machine/precedence.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
@@ -10,25 +10,36 @@ export function quoted(text: string): string {
 }
 
 /**
- * Script of a job's first process, in new namespaces: it gives the job the view of its home node. Arguments: the job's cgroup, the home's root as this node
- * sees it, the directory to which that root is bound, the host name, the node's /dev for jobs, and the number of mounts; then the source and the target of each
- * mount, and the words that lead to the user's program. The script writes complaints to descriptor 4, to the agent, and `ready` when all is done; the program
- * begins when the agent answers. Descriptor 3 is the pipe for the exit status. The job's programs cannot reach it by /proc/1, which belongs to root.
- *
- * A single Perl process builds the world and starts the program, because starting mount(8) for each mount would be most of what it costs to start a job.
- * Perl's base has no names for the system calls. Their numbers are those of asm/unistd.h, for the machines that Debian calls amd64, i386 and arm64.
+ * Numbers of system calls, for which Perl's base has no names: asm/unistd.h, for the machines that Debian calls amd64, i386 and arm64. Each program of Perl
+ * that starts, and each module that it loads, would take a tenth of a second on an old machine; so two short ones do all the work, and load nothing.
  */
-export const initScript: string = /* perl */ String.raw`use strict;
-use Config;
-$^F = 9;
+const callNumbers: Readonly<Record<string, readonly number[]>> = {
+  x64: [272, 165, 155, 166, 112, 302, 116, 119, 117],
+  ia32: [310, 21, 217, 52, 66, 340, 206, 210, 208],
+  arm64: [97, 40, 41, 39, 157, 261, 159, 149, 147],
+};
+const calls = /* perl */ 'my ($unshare, $mount, $pivot, $unmount, $session, $limit, $groups, $gids, $uids) = split /,/, shift;';
+
+/** Returns the first argument of both Perl programs. Throws `FarmError` `job.start`. */
+export function callsWord(): string {
+  const numbers = callNumbers[process.arch];
+  if (numbers === undefined) throw new FarmError('job.start', `jobs cannot be started on a processor of the kind ${process.arch}`);
+  return numbers.join();
+}
+
+/**
+ * Script that makes a job's first process, in new namespaces for pids, mounts, IPC, host name and time, and gives it the view of its home node. Arguments: the
+ * numbers of the calls, the job's cgroup, the home's root as this node sees it, the directory to which that root is bound, the host name, the node's /dev for
+ * jobs, and the number of mounts; then the source and the target of each mount, and the words that lead to the user's program. The script writes to descriptor
+ * 4, to the agent: the pid of the first process, complaints, and `ready` when all is done. The program begins when the agent answers. Descriptor 3 is the pipe
+ * for the exit status. The job's programs cannot reach it by /proc/1, which belongs to root.
+ */
+export const initScript: string = /* perl */ String.raw`$^F = 9;
+${calls}
 open(my $errors, ">&=", 4) or exit 1;
 sub give_up { syswrite $errors, "$_[0]\n"; exit 1 }
 my ($cgroup, $root, $at, $name, $dev, $count, @words) = @ARGV;
-my %numbers = (x86_64 => [165, 155, 166, 112], i686 => [21, 217, 52, 66], aarch64 => [40, 41, 39, 157]);
-my ($machine) = split /-/, $Config{archname};
-my $calls = $numbers{$machine} or give_up("jobs cannot be started on a $machine");
-my ($mount, $pivot, $unmount, $session) = @$calls;
-my ($ro, $nosuid, $nodev, $noexec, $bind, $detach) = (1, 2, 4, 8, 4096, 2);
+my ($ro, $nosuid, $nodev, $noexec, $bind, $recursive, $private, $detach) = (1, 2, 4, 8, 1 << 12, 1 << 14, 1 << 18, 2);
 sub mount_at {
   my ($source, $target, $kind, $flags, $data) = map { "$_" } @_;
   syscall($mount, $source, $target, $kind, $flags + 0, $data) == 0 or give_up("mount $source at $target: $!");
@@ -38,6 +49,10 @@ sub put_into {
   open(my $file, ">", $path) or give_up("$path: $!");
   syswrite($file, $text) or give_up("$path: $!");
 }
+syscall($unshare, 0x20000000 | 0x20000 | 0x8000000 | 0x4000000 | 0x80) == 0 or give_up("unshare: $!");
+mount_at("none", "/", "none", $recursive | $private, "");
+exit 0 if fork // give_up("fork: $!");
+syswrite $errors, "first " . readlink("/proc/self") . "\n";
 syscall($session) != -1 or give_up("setsid: $!");
 if (open(my $precedence, ">", "/proc/self/autogroup")) { syswrite $precedence, "${hurried}"; close $precedence }
 put_into("$cgroup/cgroup.procs", "0");
@@ -61,7 +76,6 @@ exec {"/bin/sh"} "sh", "-c", $ENV{FARM_MAIN}, "farm-job", @words or give_up("/bi
 /**
  * Script with which the first process goes on, inside of the job's root. It takes the name by which mosrun knows it, runs the program, waits for all processes
  * that the program leaves behind, and writes the exit status. The program runs in a subshell, not in the background, where it would ignore SIGINT (POSIX 2.11).
- * The subshell has a process group of its own, in a session that goes on above it: otherwise Ctrl-Z would not stop the program.
  */
 export const mainScript: string = /* sh */ `exec 5>&2 2>&4
 unset FARM_MAIN
@@ -72,51 +86,46 @@ read -r _ <&4
 exec 2>/dev/null 4>&-
 (
   exec 2>&5 3>&- 5>&-
-  exec perl -e 'setpgrp; exec {$ARGV[0]} @ARGV; die "mosrun: $ARGV[0]: $!\\n"' "$@"
+  exec "$@"
 )
 status=$?
 exec 0</dev/null 1>/dev/null 5>&-
 while set -- /proc/[0-9]*; [ $# -gt 1 ]; do sleep 1; done
 echo $status >&3`;
 
-/**
- * Script of the holder, which keeps a job's pipes open if the agent dies. Descriptor 3 writes the job's input, 4 and 5 read its output, and from 6 comes the
- * exit status, which the holder writes into the directory $1. $2 is the cgroup of the holders. USR1 ends the input; USR2 and HUP say that nobody reads 4 and 5
- * any more. The holder stays until the agent ends it, because there may be output that nobody has read.
- */
-export const holderScript: string = /* sh */ `echo 0 > "$2/cgroup.procs"
-trap 'exec 3>&-; again=yes' USR1
-trap 'exec 4<&-; again=yes' USR2
-trap 'exec 5<&-; again=yes' HUP
-again=yes
-while [ "$again" ]; do
-  again=
-  read -r status <&6 && break
-  status=137
-done
-trap '' USR1 USR2 HUP
-echo "$status" > "$1/status"
-exec sleep infinity`;
-
 /** Variables that mean more to dash than to other programs: dash would change or refuse them. */
 const special = new Set(['OPTIND', 'LINENO', 'PPID', 'IFS', 'PS1', 'PS2', 'PS4', 'ENV']);
 
-/** Limits that prlimit(1) knows. */
-const resources = new Set('as core cpu data fsize locks memlock msgqueue nice nofile nproc rss rtprio rttime sigpending stack'.split(' '));
+/** Limits by their names in prlimit(1), in the order of their numbers: asm-generic/resource.h. */
+const resources = 'cpu fsize data stack core rss nproc nofile memlock as locks sigpending msgqueue nice rtprio rttime'.split(' ');
 
-/** Returns the commands between the first process and the user's program: limits, niceness, identity and terminal. `niceness`: that of the agent. */
-export function leadingWords(spec: JobSpec, niceness: number): readonly string[] {
-  const limits = spec.limits.map(({ resource, soft, hard }) => {
-    if (!resources.has(resource)) throw new FarmError('job.limit', `there is no limit "${resource}"`, 'see prlimit(1)');
-    return `--${resource}=${soft ?? 'unlimited'}:${hard ?? 'unlimited'}`;
+/**
+ * Gives the process its niceness, its limits and its user, and runs the rest of the arguments. It gets a process group of its own, in a session that goes on
+ * above it: otherwise Ctrl-Z would not stop the program.
+ */
+const userScript = /* perl */ String.raw`${calls}
+my ($niceness, $limits, $uid, $gid, $further, @words) = @ARGV;
+sub give_up { print STDERR "mosrun: $_[0]: $!\n"; exit 126 }
+setpgrp;
+setpriority(0, 0, $niceness) or print STDERR "mosrun: the job cannot have the niceness $niceness: $!\n";
+for (split / /, $limits) {
+  my ($name, $number, @bounds) = split /,/;
+  my $both = pack("q2", @bounds);
+  syscall($limit, 0, $number + 0, $both, 0) == 0 or give_up("the limit $name cannot be set");
+}
+my @further = split /,/, $further;
+my $list = pack("I*", @further);
+syscall($groups, scalar @further, $list) == 0 && syscall($gids, ($gid + 0) x 3) == 0 && syscall($uids, ($uid + 0) x 3) == 0 or give_up("user $uid");
+exec {$words[0]} @words or give_up($words[0]);`;
+
+/** Returns the commands between the first process and the user's program: limits, niceness, identity and terminal. */
+export function leadingWords(spec: JobSpec): readonly string[] {
+  const limits = spec.limits.map(({ resource, soft = -1, hard = -1 }) => {
+    if (!resources.includes(resource)) throw new FarmError('job.limit', `there is no limit "${resource}"`, 'see prlimit(1)');
+    return [resource, resources.indexOf(resource), soft, hard].join();
   });
   return [
-    ...(spec.niceness === niceness ? [] : ['nice', '-n', String(spec.niceness - niceness)]),
-    ...(limits.length === 0 ? [] : ['prlimit', ...limits]),
-    'setpriv',
-    `--reuid=${spec.uid}`,
-    `--regid=${spec.gid}`,
-    spec.groups.length === 0 ? '--clear-groups' : `--groups=${spec.groups.join(',')}`,
+    ...['perl', '-e', userScript, '--', callsWord(), String(spec.niceness), limits.join(' '), String(spec.uid), String(spec.gid), spec.groups.join()],
     ...(spec.streams === 'terminal' ? terminalWords(spec.args, spec.window) : []),
   ];
 }

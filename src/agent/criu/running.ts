@@ -13,9 +13,10 @@ import type { Window } from '../messages/job-spec.ts';
 import type { Obstacle } from '../messages/jobs.ts';
 import type { Ended } from '../messages/streams.ts';
 import { InputPipe, lyingIn, OutputPipe } from '../streams/pipes.ts';
-import { type Body, endProcess, type Places, removePlace, type Sides } from './body.ts';
+import { type Body, endProcess, type Places, removePlace } from './body.ts';
 import { type Dumper, type DumpOptions, startDumper } from './criu.ts';
 import { parseDumpStatistics } from './criu-words.ts';
+import type { Sides } from './holder.ts';
 import { packImages } from './images.ts';
 import { filesIn, lineOf } from './job-directory.ts';
 import { type Passport, writeRecord } from './job-record.ts';
@@ -67,7 +68,7 @@ export class Job implements RunningJob {
     });
   }
 
-  /** Tells the holder to close one of the pipes; `holderScript` has the signal for each. */
+  /** Tells the holder to close one of the pipes; holder.ts has the signal for each. */
   private letGo(signal: NodeJS.Signals): void {
     if (!this.isRemoved) endProcess(this.body.holder, signal);
   }

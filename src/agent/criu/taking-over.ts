@@ -1,5 +1,5 @@
 // Takes over the jobs that the previous agent of this node left behind.
-// The jobs run on without an agent, and so do the shells that keep their pipes.
+// The jobs run on without an agent, and so do the holders of their pipes.
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { sentence, systemCode } from '../../base/errors.ts';
@@ -8,8 +8,9 @@ import { isJobId, type JobId } from '../../cluster/job-id.ts';
 import type { ArrivingJob, FrozenJob, RunningJob } from '../job/types.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import { Arrival } from './arriving-job.ts';
-import { type Body, cgroupOf, dumperOf, endProcess, holders, type Places, removePlace, type Sides, sidesOfHolder } from './body.ts';
+import { type Body, cgroupOf, dumperOf, endProcess, holders, type Places, removePlace } from './body.ts';
 import { Cgroup } from './cgroup.ts';
+import { type Sides, sidesOfHolder } from './holder.ts';
 import { type JobRecord, readRecord } from './job-record.ts';
 import type { Job } from './running.ts';
 

@@ -1,67 +1,9 @@
-// Makes the pipes of a job, writes its input and reads its output: pipe(7), proc_pid_fd(5).
-// The pipes are anonymous, because criu restores no FIFO and no socket that comes from outside of a job. Node.js cannot make anonymous pipes.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
+// Writes the input of a job and reads its output: pipe(7), proc_pid_fd(5).
 import { closeSync, constants, openSync, readSync, writeSync } from 'node:fs';
-import { readFile, readlink } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { Readable, Writable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
-import { FarmError, systemCode } from '../../base/errors.ts';
-
-/** A pipe with a descriptor for each side; the caller closes both. */
-export interface Pipe {
-  /** Name of the pipe in /proc/PID/fd and in criu's images: `pipe:[INODE]`. */
-  readonly name: string;
-  readonly reader: number;
-  readonly writer: number;
-}
-
-/**
- * Makes `count` pipes. A shell pipeline has pipes between its shells, and opening them in /proc/PID/fd gives new descriptors of the same pipes. The shells wait
- * until descriptor 3 ends.
- */
-export async function makePipes(count: number): Promise<readonly Pipe[]> {
-  // The echo runs in a subshell, because dash moves descriptor 4 to 1 while it echoes.
-  const stage = /* sh */ '{ (echo >&4); read -r _ <&3; }';
-  const shells = spawn(
-    '/bin/sh',
-    [
-      '-c',
-      Array(count + 1)
-        .fill(stage)
-        .join(' | '),
-    ],
-    { stdio: ['ignore', 'ignore', 'ignore', 'pipe', 'pipe'] },
-  );
-  const made: Pipe[] = [];
-  try {
-    await once(shells, 'spawn');
-    const children = `/proc/${shells.pid}/task/${shells.pid}/children`;
-    const told = shells.stdio[4];
-    if (!(told instanceof Readable)) throw new FarmError('job.pipes', 'the shell that makes pipes has no descriptor 4');
-    // Each shell writes a line to descriptor 4 when it runs. Its standard output is one of the new pipes, which must stay empty.
-    let ready = 0;
-    for await (const chunk of told) {
-      ready += (chunk as Buffer).length;
-      if (ready > count) break;
-    }
-    const pids = (await readFile(children, 'utf8')).trim().split(' ');
-    if (pids.length <= count) throw new FarmError('job.pipes', `the shell that makes pipes has ${pids.length} processes for ${count} pipes`);
-    for (const pid of pids.slice(0, count)) {
-      const path = `/proc/${pid}/fd/1`;
-      const name = await readlink(path);
-      const reader = openSync(path, constants.O_RDONLY);
-      made.push({ name, reader, writer: openSync(path, constants.O_WRONLY) });
-    }
-    return made;
-  } catch (error) {
-    for (const { reader, writer } of made) for (const fd of [reader, writer]) closeSync(fd);
-    throw error;
-  } finally {
-    for (const stream of shells.stdio) stream?.destroy();
-  }
-}
+import { systemCode } from '../../base/errors.ts';
 
 /** Opens the file behind descriptor `fd` of a process once more; the new descriptor does not block. */
 export function reopen(pid: number | 'self', fd: number, side: 'read' | 'write'): number {

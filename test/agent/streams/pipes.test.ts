@@ -7,28 +7,38 @@ import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
-import { holderScript, leadingWords, quoted, scriptEnvironment, startScript } from '../../../src/agent/criu/init.ts';
+import { closeEnds, closeSides, type Pipe, startHolder } from '../../../src/agent/criu/holder.ts';
+import { leadingWords, quoted, scriptEnvironment, startScript } from '../../../src/agent/criu/init.ts';
 import type { JobSpec } from '../../../src/agent/messages/job-spec.ts';
-import { drainPipe, InputPipe, lyingIn, makePipes, OutputPipe, type Pipe, reopen } from '../../../src/agent/streams/pipes.ts';
+import { drainPipe, InputPipe, lyingIn, OutputPipe, reopen } from '../../../src/agent/streams/pipes.ts';
 
+/** Returns a pipe that only this process has open. */
 async function onePipe(): Promise<Pipe> {
-  const [pipe] = await makePipes(1);
-  if (pipe === undefined) throw new Error('there is no pipe');
-  return pipe;
+  const { holder, ends, sides } = await startHolder('/nonexistent', '/nonexistent', false);
+  process.kill(holder, 'SIGKILL');
+  await vi.waitUntil(() => !existsSync(`/proc/${holder}`), { timeout: 10_000, interval: 2 });
+  closeSides(sides);
+  for (const { reader, writer } of [ends.input, ends.status]) for (const fd of [reader, writer]) closeSync(fd);
+  return ends.output;
 }
 
 describe('pipes', () => {
-  it('are anonymous, and as many as asked for', async () => {
-    const pipes = await makePipes(3);
+  it('are anonymous, and a holder whose job never began says that it was killed', async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'farm-pipes-'));
+    const { holder, ends, sides } = await startHolder(directory, directory, true);
+    const pipes = [ends.input, ends.output, ends.errors ?? expect.unreachable()];
     expect(new Set(pipes.map(({ name }) => name)).size).toBe(3);
     for (const { name, reader, writer } of pipes) {
       expect(name).toMatch(/^pipe:\[\d+\]$/);
       expect(readlinkSync(`/proc/self/fd/${reader}`)).toBe(name);
       writeSync(writer, 'x');
       expect(readSync(reader, Buffer.alloc(8))).toBe(1);
-      closeSync(reader);
-      closeSync(writer);
     }
+    closeEnds(ends);
+    closeSides(sides);
+    await expect.poll(() => readFileSync(join(directory, 'status'), 'utf8')).toBe('137\n');
+    process.kill(holder, 'SIGKILL');
+    rmSync(directory, { recursive: true });
   });
 
   const fast = async (output: OutputPipe, writer: number): Promise<string> => {
@@ -175,29 +185,25 @@ describe('pipes', () => {
 
   it('are closed by their holder, too, when nobody reads any more, so that the writer gets SIGPIPE', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'farm-pipes-'));
-    const pipes = await makePipes(4);
-    const [input, output, errors, status] = pipes;
-    if (input === undefined || output === undefined || errors === undefined || status === undefined) throw new Error('there are no pipes');
-    const holder = spawn('/bin/sh', ['-c', holderScript, 'sh', directory, directory], {
-      stdio: ['ignore', 'ignore', 'inherit', input.writer, output.reader, errors.reader, status.reader],
-    });
+    const { holder, ends, sides } = await startHolder(directory, directory, true);
+    const { input, output, errors = expect.unreachable(), status } = ends;
     const job = spawn('yes', { stdio: ['ignore', output.writer, errors.writer] });
     const ended = once(job, 'exit');
-    const [out, err] = [output, errors].map(({ reader }, index) => {
-      return new OutputPipe(reopen('self', reader, 'read'), () => holder.kill(index === 0 ? 'SIGUSR2' : 'SIGHUP'));
-    });
-    for (const { reader, writer } of pipes.slice(0, 3)) for (const fd of [reader, writer]) closeSync(fd);
+    const out = new OutputPipe(sides.output, () => process.kill(holder, 'SIGUSR2'));
+    const err = new OutputPipe(sides.errors, () => process.kill(holder, 'SIGHUP'));
+    for (const { reader, writer } of [input, output, errors]) for (const fd of [reader, writer]) closeSync(fd);
+    closeSync(sides.input ?? expect.unreachable());
     closeSync(status.reader);
-    await once(out as OutputPipe, 'readable');
-    out?.destroy();
+    await once(out, 'readable');
+    out.destroy();
     expect(await ended).toEqual([null, 'SIGPIPE']);
-    err?.destroy();
-    const held = () => readdirSync(`/proc/${holder.pid}/fd`).filter((fd) => ['4', '5'].includes(fd));
+    err.destroy();
+    const held = () => readdirSync(`/proc/${holder}/fd`).filter((fd) => ['4', '5'].includes(fd));
     await vi.waitUntil(() => held().length === 0, { timeout: 10_000 });
     writeSync(status.writer, '141\n');
     closeSync(status.writer);
     await vi.waitUntil(() => existsSync(join(directory, 'status')) && readFileSync(join(directory, 'status'), 'utf8') === '141\n', { timeout: 10_000 });
-    holder.kill('SIGKILL');
+    process.kill(holder, 'SIGKILL');
     rmSync(directory, { recursive: true });
   });
 
@@ -276,13 +282,24 @@ describe('a program', () => {
     expect(started({ args: ['sh', '-c', 'pwd; umask'], directory: '/usr' })).toBe('/usr\n0027\n');
   });
 
-  it('starts after the commands for limits, niceness, identity and terminal', () => {
-    expect(leadingWords({ ...spec, niceness: 5, limits: [{ resource: 'nofile', soft: 10, hard: undefined }] }, 2)).toEqual([
-      ...['nice', '-n', '3', 'prlimit', '--nofile=10:unlimited'],
-      ...['setpriv', '--reuid=1000', '--regid=100', '--groups=100,5'],
-    ]);
-    expect(leadingWords({ ...spec, groups: [] }, 0)).toContain('--clear-groups');
-    expect(leadingWords({ ...spec, streams: 'terminal', window: { columns: 80, rows: 24 } }, 0).slice(-2)).toEqual(['24', '80']);
-    expect(() => leadingWords({ ...spec, limits: [{ resource: 'nofile=1 --as', soft: 1, hard: 1 }] }, 0)).toThrow(/no limit/);
+  it.runIf(process.getuid?.() === 0)('has the niceness, the limits and the identity of its user', () => {
+    const limits = [
+      { resource: 'nofile', soft: 50, hard: 60 },
+      { resource: 'fsize', soft: 2 ** 40, hard: undefined },
+    ];
+    const shown = (change: Partial<JobSpec>, line: string): string => {
+      const [command = '', ...args] = leadingWords({ ...spec, ...change });
+      return execFileSync(command, [...args, 'sh', '-c', line], { encoding: 'utf8', cwd: '/' });
+    };
+    expect(shown({ niceness: 19, limits }, 'nice; prlimit -n -f --raw --noheadings -o SOFT,HARD')).toBe('19\n50 60\n1099511627776 unlimited\n');
+    expect(shown({}, 'grep -E "^(Uid|Gid|Groups|CapPrm)" /proc/self/status | xargs')).toBe(
+      'Uid: 1000 1000 1000 1000 Gid: 100 100 100 100 Groups: 5 100 CapPrm: 0000000000000000\n',
+    );
+    expect(shown({ groups: [] }, 'id -G')).toBe('100\n');
+  });
+
+  it('gets a terminal of its size, and no limit that Linux does not have', () => {
+    expect(leadingWords({ ...spec, streams: 'terminal', window: { columns: 80, rows: 24 } }).slice(-2)).toEqual(['24', '80']);
+    expect(() => leadingWords({ ...spec, limits: [{ resource: 'nofile=1 --as', soft: 1, hard: 1 }] })).toThrow(/no limit/);
   });
 });
