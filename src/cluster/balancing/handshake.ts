@@ -212,6 +212,8 @@ function tick(moves: Moves, now: number): Moved {
   }
   for (const [from, known] of moves.incoming) {
     if (known.state === 'granted' && now - known.at >= grantPatience) then(lapse(next, from, known));
+    // A source that has given up answers `withdraw`. Its first one may be lost with the network, over which the transfer's end did not come either.
+    if (known.state === 'begun' && now - known.at >= offerPatience) then(answer(next, from, { kind: 'accept', move: known.move }));
     if (known.state === 'stored') then(answer(next, from, { kind: 'stored', move: known.move }));
   }
   return { moves: next, effects };

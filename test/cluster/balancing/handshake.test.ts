@@ -100,6 +100,12 @@ describe('a move', () => {
     expect(play(steps, verdict).slice(-end.length)).toEqual(end);
   });
 
+  test('ends at the target too, if the network has lost both the transfer and the word that it is withdrawn', () => {
+    const lost = [...agreed, ['source', { kind: 'failed', to: 2 }]] as const;
+    expect(play([...lost, ['target', 'tick', 9000], ['target', 'tick', 10_000], ['source', 'accept'], ['target', 'withdraw']]).slice(-4)).toEqual([
+      ...['target: ', 'target: accept', 'source: withdraw', 'target: (drop)'],
+    ]);
+  });
   test('is refused while another move goes the opposite way', () => {
     const { moves } = advance(noMoves(2, 7), { kind: 'offer', to: 1, offered: offered('x') }, 0);
     const message = { kind: 'offer', move: { from: 1, incarnation: 7, serial: 1 }, offered: offered('j') } as const;
