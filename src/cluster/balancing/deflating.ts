@@ -11,6 +11,9 @@ const longRuns = { plain: 256 * 2 ** 20, deflated: 32 * 2 ** 20 } as const;
 /** Factor by which deflating has to be faster, because it takes processor time that others may want. */
 const worth = 1.2;
 
+/** Speed from which deflating is not tried, in bytes a millisecond: twice Fast Ethernet. A trial on a faster network only makes the job stand longer. */
+const fastEnough = 25_000;
+
 type Way = 'deflated' | 'plain';
 
 export interface Weighing {
@@ -33,6 +36,7 @@ export function isOver({ way, length }: Weighing, { plain, sent }: { plain: numb
 export function weighed({ way, length, rates }: Weighing, { plain, sent, spent }: { plain: number; sent: number; spent: number }): Weighing {
   // Deflating gains nothing if the bytes do not shrink, whatever the clock says.
   const rate = way === 'deflated' && sent * worth > plain ? 0 : plain / Math.max(1, spent);
+  if (way === 'plain' && rate >= fastEnough) return { way, length: longRuns.deflated, rates: { plain: rate } };
   const other = way === 'plain' ? 'deflated' : 'plain';
   const { [other]: otherRate } = rates;
   if (otherRate === undefined || length > trial) return { way: other, length: trial, rates: { [way]: rate } };

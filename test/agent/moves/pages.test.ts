@@ -134,7 +134,7 @@ describe('deflating', () => {
 
   test.each([
     ['text over Fast Ethernet is deflated', { part: 0.25, deflate: 60_000, network: 12_000 }, [0.8, 1]],
-    ['text over Gigabit Ethernet is not deflated', { part: 0.25, deflate: 60_000, network: 118_000 }, [0, 0.1]],
+    ['text over Gigabit Ethernet is not deflated', { part: 0.25, deflate: 60_000, network: 118_000 }, [0, 0]],
     ['text from a slow processor is not deflated', { part: 0.25, deflate: 4000, network: 12_000 }, [0, 0.1]],
     ['noise is not deflated', { part: 1, deflate: 60_000, network: 12_000 }, [0, 0.1]],
     ['memory that would shrink only a little is not deflated', { part: 0.95, deflate: 60_000, network: 12_000 }, [0, 0.1]],
