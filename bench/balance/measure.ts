@@ -37,7 +37,9 @@ function arriving({ nodes, load, mixed }: Scene): readonly (string | number)[] {
   const perJob = ({ migrations }: Outcome) => (migrations / arrivals.length).toFixed(2);
   process.stderr.write(`${nodes} nodes, load ${load}${mixed ? ', mixed' : ''}: ${Math.round((performance.now() - begun) / 1000)} s\n`);
   const scene = [mixed ? `${nodes}, two speeds` : nodes, load, arrivals.length, (best / 1000).toFixed(1)];
-  return [...scene, compared(random), compared(roundRobin), compared(move), perJob(move), move.pingPongs, compared(placed), perJob(placed), placed.pingPongs];
+  const gained = move.moved.filter((index) => (move.responses[index] ?? 0) <= (random.responses[index] ?? 0)).length;
+  const moving = [compared(move), perJob(move), move.pingPongs, `${Math.round((100 * gained) / move.moved.length)} %`];
+  return [...scene, compared(random), compared(roundRobin), ...moving, compared(placed), perJob(placed), placed.pingPongs];
 }
 
 const head = [
@@ -50,6 +52,7 @@ const head = [
   'balanced',
   'moves a job',
   'ping-pongs',
+  'not slower',
   '`mosrun -b`',
   'moves a job',
   'ping-pongs',

@@ -75,7 +75,9 @@ test.runIf(isRoot)('a tool that waits ends with 1 at Ctrl-C, and with 2 when the
 });
 
 test('Node.js runs the other tools, those for another /hpc, and all where the agent is not to be seen', async () => {
-  expect((await start('mtop; FARM_HPC=/mnt why 1; sh ./why 2').ended).out).toMatch(/^node .*farm-tools.mjs mtop\nnode .*farm-tools.mjs why 1\nnode .*farm-tools.mjs why 2\n$/);
+  expect((await start('mtop; FARM_HPC=/mnt why 1; sh ./why 2').ended).out).toMatch(
+    /^node .*farm-tools.mjs mtop\nnode .*farm-tools.mjs why 1\nnode .*farm-tools.mjs why 2\n$/,
+  );
   writeFileSync(join(place, 'tools/agent'), `${process.pid} 123456789012\n`);
   expect((await start('mosctl whois').ended).out).toMatch(/^node .*farm-tools.mjs mosctl whois\n$/);
 });

@@ -39,6 +39,8 @@ export interface Outcome {
   readonly responses: readonly number[];
   readonly makespan: number;
   readonly migrations: number;
+  /** Indexes of the arrivals that have moved. */
+  readonly moved: readonly number[];
   /** Returns to a node that the job had left in the last five minutes. */
   readonly pingPongs: number;
   readonly refusals: number;
@@ -122,6 +124,7 @@ export function simulate(options: BalanceOptions): Outcome {
   const responses = new Array<number>(arrivals.length).fill(Number.NaN);
   const transfers = new Set<Transfer>();
   const moving = new Map<string, RunningJob>();
+  const moved = new Set<number>();
   let [now, done, next, migrations, pingPongs, refusals, makespan] = [0, 0, 0, 0, 0, 0, 0];
 
   const own = ({ id, speed, jobs, moves }: SimulatedNode): Own => {
@@ -194,6 +197,7 @@ export function simulate(options: BalanceOptions): Outcome {
     running.job = { ...running.job, since: now, left: [...running.job.left, { node: from, at: now }], moves: running.job.moves + 1 };
     running.frozen = false;
     migrations += 1;
+    moved.add(running.index);
     at.jobs.set(id, running);
   };
   const carry = (transfer: Transfer): void => {
@@ -277,7 +281,7 @@ export function simulate(options: BalanceOptions): Outcome {
     for (const transfer of transfers) carry(transfer);
     for (const at of nodes) if ((at.id + turn) % ticksPerSecond === 0) round(at);
   }
-  return { responses, makespan, migrations, pingPongs, refusals };
+  return { responses, makespan, migrations, moved: [...moved], pingPongs, refusals };
 }
 
 /**

@@ -6,7 +6,9 @@ import type { AdminFlags } from '../entry.ts';
 import { type Demand, type Machine, marginal, plus, released, type Scale, scaleOf } from './cost.ts';
 import { type Job, residencyOf } from './job.ts';
 import { type MoveRates, moveTime } from './move-time.ts';
-import { machineOf, type NodeView, viewAgeMax } from './node-view.ts';
+import type { NodeView } from './node-view.ts';
+import { comesBack, open, pairs, type Situation, type Target, targetsOf } from './situation.ts';
+import { roomFor, shortage, usher } from './ushering.ts';
 
 /** This node, as it has measured itself, without gossip in between. */
 export interface Own {
@@ -34,7 +36,7 @@ export interface UnderWay {
 
 export const nothingUnderWay: UnderWay = { leaving: [], arriving: [], refused: new Map() };
 
-export const moveReasons = ['bring', 'expel', 'memory', 'owner', 'cost', 'asked'] as const;
+export const moveReasons = ['bring', 'expel', 'memory', 'owner', 'slower', 'cost', 'asked'] as const;
 
 /** Reason of a move; `asked` is `migrate PID NODE`, the others come from these rules. */
 export type MoveReason = (typeof moveReasons)[number];
@@ -46,12 +48,6 @@ export type Decision =
 
 /** Factor by which a job counts more on the node that it would go to, so that jobs do not go back and forth (Kerrighed's 1.30). */
 export const stability = 1.3;
-/** Time that a job does not go back to a node that it has left, in milliseconds. */
-const returnAfter = 300_000;
-/** Memory pressure, in percent of time, at which paging has begun although the numbers say that there is memory. */
-const pressureMost = 10;
-/** Part of a job's memory that a node must have left after it took the job because of a shortage: it is not to be short of memory next. */
-const spare = 1 / 8;
 /** Processors that a job wants more when it is away from its partner, in units of its traffic: messages take the place of calls, on both sides. */
 const remotePenalty = 1;
 
@@ -74,52 +70,13 @@ export function decide(own: Own, jobs: readonly Job[], views: readonly NodeView[
   const rest = { ...situation, movable: free };
   // Moving jobs away because memory is short (memory ushering) comes first and alone: until that is over, moves for load would compete for the same network.
   if (shortage(own, jobs, leaving) > 0) return usher(rest, shortage(own, jobs, leaving)) ?? { kind: 'stay', why: 'no-node' };
-  return clearForOwner(rest) ?? lighten(rest) ?? { kind: 'stay', why: 'settled' };
-}
-
-interface Situation {
-  readonly own: Own;
-  /** This node with the jobs that arrive, and without the jobs that leave. */
-  readonly self: Machine;
-  readonly movable: readonly Job[];
-  readonly targets: readonly Target[];
-  readonly scale: Scale;
-  readonly underWay: UnderWay;
-  readonly now: number;
-}
-
-interface Target {
-  readonly view: NodeView;
-  readonly machine: Machine;
-}
-
-/** Returns the nodes that may be asked: they are known, their news is fresh, they have not refused lately, and no other move with them is under way. */
-function targetsOf(own: Own, views: readonly NodeView[], underWay: UnderWay, now: number): readonly Target[] {
-  const busy = pairs(underWay);
-  const meanLoad = views.reduce((total, view) => total + view.load, 0) / Math.max(1, views.length);
-  return views
-    .filter(({ id, age }) => id !== own.id && age <= viewAgeMax && !busy.has(id) && now >= (underWay.refused.get(id) ?? now))
-    .map((view) => ({ view, machine: machineOf(view, meanLoad) }));
-}
-
-function pairs({ leaving, arriving }: UnderWay): ReadonlySet<number> {
-  return new Set([...leaving.map(({ to }) => to), ...arriving.map(({ from }) => from)]);
-}
-
-/** Returns true if `target` takes guests, and this job in particular. A blocked node still takes its own jobs home. */
-function open(job: Job, { view: { id, flags } }: Target): boolean {
-  if (id === job.home) return true;
-  return !flags.block && !flags.expel && (job.allowed?.has(id) ?? true);
+  return clearForOwner(rest) ?? regret(rest) ?? lighten(rest) ?? { kind: 'stay', why: 'settled' };
 }
 
 /** Returns false if the job has to stay because it has come only lately, or because of the flag lstay. */
 function mayMove(job: Job, own: Own, now: number): boolean {
   if (own.flags.lstay && job.home === own.id) return false;
   return now - job.since >= residencyOf(job.moves);
-}
-
-function comesBack(job: Job, to: number, now: number): boolean {
-  return job.left.some(({ node, at }) => node === to && now - at < returnAfter);
 }
 
 /** Sends jobs home that their home has called back, whatever that costs; the deputy is there, so the home cannot refuse. */
@@ -144,42 +101,6 @@ function expel(situation: Situation): Decision | undefined {
   return undefined;
 }
 
-/** Returns the bytes of memory that are missing; jobs that leave count as gone. */
-function shortage({ memory, memoryPressure }: Own, jobs: readonly Job[], leaving: ReadonlySet<string>): number {
-  const going = jobs.reduce((total, job) => total + (leaving.has(job.id) ? job.memory : 0), 0);
-  if (memory.usable < 0) return Math.max(0, -memory.usable - going);
-  return memoryPressure > pressureMost && going === 0 ? 1 : 0;
-}
-
-/**
- * Ends a shortage of memory (Barak and Braverman 1998): moves the smallest job that ends the shortage, or the largest if none does, to the node where it fits
- * best. Load does not count, because a node that pages is slower than a busy one. Guests go before the owner's jobs.
- */
-function usher({ own, movable, targets, now }: Situation, missing: number): Decision | undefined {
-  const order = [...movable].sort((a, b) => guestsFirst(own, a, b) || enough(b, missing) - enough(a, missing) || towards(a, b, missing));
-  for (const job of order) {
-    const fitting = targets.filter(
-      (target) => open(job, target) && !comesBack(job, target.view.id, now) && target.machine.memory.usable >= roomFor(job, 'memory'),
-    );
-    const [best] = fitting.sort((a, b) => a.machine.memory.usable - b.machine.memory.usable || a.view.age - b.view.age);
-    if (best !== undefined) return { kind: 'move', job: job.id, to: best.view.id, reason: 'memory' };
-  }
-  return undefined;
-}
-
-function enough(job: Job, missing: number): number {
-  return job.memory >= missing ? 1 : 0;
-}
-
-/** Compares two jobs: the smallest comes first among jobs that end the shortage, the largest among the others. */
-function towards(a: Job, b: Job, missing: number): number {
-  return a.memory >= missing ? a.memory - b.memory : b.memory - a.memory;
-}
-
-function guestsFirst(own: Own, a: Job, b: Job): number {
-  return Number(a.home === own.id) - Number(b.home === own.id);
-}
-
 /** Sends guests away if the owner's own programs fill the processors: to a node where they are not worse off, or else home. */
 function clearForOwner(situation: Situation): Decision | undefined {
   const { own, movable, targets, now } = situation;
@@ -193,9 +114,20 @@ function clearForOwner(situation: Situation): Decision | undefined {
   return undefined;
 }
 
-/** Returns the bytes that a node must have to take a guest. */
-export function roomFor({ memory }: Pick<Job, 'memory'>, reason: MoveReason): number {
-  return reason === 'memory' ? memory * (1 + spare) : memory;
+/** Part of its time that a guest has to wait for its home's files before that sends it home, and the most that is believed. */
+const waiting = { least: 0.25, most: 0.95 };
+
+/** Sends a guest home that waits so much for its home's files that it would be faster there, beside all that runs there. It may just have come from there. */
+function regret({ own, self, movable, targets }: Situation): Decision | undefined {
+  for (const job of movable.filter(({ home, traffic }) => home !== own.id && traffic.node === home && traffic.ratio >= waiting.least)) {
+    const home = targets.find(({ view }) => view.id === job.home)?.machine;
+    if (home === undefined || home.memory.usable < job.memory) continue;
+    // Waiting takes no processor, so the job's own traffic is taken out of this node's load.
+    const here = self.speed * Math.min(1, self.cpus / (self.wanted - job.traffic.ratio * remotePenalty)) * (1 - Math.min(waiting.most, job.traffic.ratio));
+    const there = pace(job, plus(home, { cpu: Math.max(1, job.cpu), memory: 0 }));
+    if (there > stability * here) return { kind: 'move', job: job.id, to: job.home, reason: 'slower' };
+  }
+  return undefined;
 }
 
 /**

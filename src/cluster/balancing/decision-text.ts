@@ -6,6 +6,7 @@ const reasons: Readonly<Record<MoveReason, string>> = {
   expel: 'guests are sent away',
   memory: 'memory is short here',
   owner: 'the owner needs the processors',
+  slower: 'it waits so much for the files of its home that it is faster there',
   cost: 'it costs the cluster less there',
   asked: 'somebody asked for it',
 };

@@ -87,6 +87,15 @@ rule('communication', [
   ['a job goes to the node whose files it reads', {}, [job('a', { traffic: { node: 2, ratio: 0.9 } })], [view(2), view(3)], 'a to 2: cost'],
 ]);
 
+const waiter = (ratio: number): Job => job('a', { home: 2, cpu: 1 - ratio, traffic: { node: 2, ratio }, left: [{ node: 2, at: now - 20_000 }] });
+
+rule('a job that is worse off', [
+  ['goes home although it has just come from there, and has to share the processor', {}, [waiter(0.8)], [view(2, { load: 100 }), view(3)], 'a to 2: slower'],
+  ['stays if its home is so crowded that it is faster here', {}, [waiter(0.5)], [view(2, { load: 300 })], 'settled'],
+  ['stays if it waits little', {}, [waiter(0.1)], [view(2)], 'settled'],
+  ['stays if its home has no memory for it', {}, [waiter(0.8)], [view(2, { memory: { total: gib, usable: mib } })], 'settled'],
+]);
+
 rule('the second most loaded', [
   ['it goes, not the first', {}, [job('a', { cpu: 1 }), job('b', { cpu: 0.8 }), job('c', { cpu: 0.2 })], [view(2)], 'b to 2: cost'],
   ['the first goes if it is alone with the owner', { background: 0.9 }, [job('a')], [view(2)], 'a to 2: cost'],
@@ -338,7 +347,7 @@ describe('with any news about the nodes', () => {
       }),
       { numRuns: 2000, seed: 1 },
     );
-    expect([...reasons].sort()).toEqual(['bring', 'cost', 'expel', 'owner']);
+    expect([...reasons].sort()).toEqual(['bring', 'cost', 'expel', 'owner', 'slower']);
   });
 
   test('the cost of a job rises with the load of its node, and a job that leaves frees what it had cost', () => {
