@@ -1,4 +1,5 @@
 // Finds the plain processes that have been computing for some seconds: only for those can a move pay. proc_pid_stat(5), proc_pid_io(5), sched-stats.rst.
+import { systemCode } from '../../base/errors.ts';
 import { parseProcessStat, textNow } from '../criu/processes.ts';
 import { numbersIn } from './plain-process.ts';
 
@@ -46,8 +47,18 @@ export function readCounters(before: ReadonlyMap<number, Counters>): ReadonlyMap
 function moreOf(pid: number, ticks: number): Omit<Counters, 'start' | 'used'> {
   if (ticks === 0) return { wanted: 0, bytes: 0, calls: 0 };
   const [ran = 0, waited = 0] = textNow(`/proc/${pid}/schedstat`).split(' ').map(Number);
-  const [read = 0, written = 0, reads = 0, writes = 0] = (textNow(`/proc/${pid}/io`).match(/\d+/g) ?? []).map(Number);
+  const [read = 0, written = 0, reads = 0, writes = 0] = (inputAndOutput(pid).match(/\d+/g) ?? []).map(Number);
   return { wanted: (ran + waited) / 1e6, bytes: read + written, calls: reads + writes };
+}
+
+/** Returns an empty text for a process that a security module hides even from root: one such process must not keep all others here. */
+function inputAndOutput(pid: number): string {
+  try {
+    return textNow(`/proc/${pid}/io`);
+  } catch (error) {
+    if (systemCode(error) === 'EACCES') return '';
+    throw error;
+  }
 }
 
 /** Returns what a process has done in the last `elapsed` milliseconds. Pure. */
