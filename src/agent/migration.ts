@@ -111,7 +111,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
   const nodes = () => [...options.map().addresses].map(([id, address]) => ({ id, address, name: options.names().get(address) ?? address }));
   const versions = await ownVersions(options.agentVersion, await criuVersion(), image);
   const isOwn = (spec: JobSpec, mount: string): boolean => mount === mfsPlace || (mount === programs && image !== '' && spec.image === image);
-  const engine = await startJobEngine({ log, rootOf: options.rootOf, isOwn });
+  const engine = await startJobEngine({ log, self: self.id, rootOf: options.rootOf, isOwn });
   const adopting = { engine, deputies: adoptedDirectory(), log };
   await settleAdoptions(adopting);
   const found = await engine.takeOver();

@@ -263,3 +263,19 @@ describe('agents that end', { timeout: 5 * limit }, () => {
     expect(said).toBe('end\n0 0\n');
   });
 });
+
+describe('a job of mosrun', { timeout: limit }, () => {
+  const begun = 'J=$!; waiting > /dev/null';
+
+  test('takes a large /dev/shm along', async () => {
+    const job = `head -c 70M /dev/urandom | tee /dev/shm/big > copy; perl -e '${pause}'; cmp /dev/shm/big copy && echo equal`;
+    expect(await run(`cat > job <<'END'\n${job}\nEND\nmosrun sh job & ${begun}; move $J 2; touch go; wait; rm copy`)).toBe('done\nequal\n');
+  });
+
+  test('stays at home as long as it has a lock, which keeps others out', async () => {
+    const job = `open L, ">lock"; flock L, 2; ${pause} close L; open F, ">free"; select undef, undef, undef, 0.02 until -e "end"`;
+    const said = await run(`mosrun perl -e '${job}' & ${begun}; move $J 2; flock -n lock true || echo held
+      touch go; until [ -e free ]; do sleep 0.02; done; ask $J 2 > /dev/null; until show $J | grep -q '"node":2'; do sleep 0.1; done; touch end; wait $J; echo $?`);
+    expect(said).toMatch(/^failed: .*perl \(\d+\) holds a lock on \/tmp\/.*\/lock, .*\nheld\n0\n$/);
+  });
+});

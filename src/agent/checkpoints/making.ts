@@ -5,7 +5,7 @@ import type { JobId } from '../../cluster/job-id.ts';
 import { nextDue } from '../job/due.ts';
 import { type Hosted, type HostedJobs, lookAtObstacles, luggageOf } from '../job/hosted.ts';
 import { ask, type Link } from '../link/link.ts';
-import { keepCall } from '../messages/jobs.ts';
+import { keepCall, lockObstacle } from '../messages/jobs.ts';
 import type { StreamPositions, Versions } from '../messages/luggage.ts';
 import { type Checkpoint, keyOf } from './record.ts';
 import type { Draft, Store } from './store.ts';
@@ -109,7 +109,7 @@ export function checkpointMaker(options: MakingOptions): Making {
     const { spec } = job;
     const { id, life = 0, home } = spec;
     const began = now();
-    const obstacles = await lookAtObstacles(hosted, now());
+    const obstacles = (await lookAtObstacles(hosted, now())).filter(({ code }) => code !== lockObstacle);
     const [first] = obstacles;
     if (first !== undefined) throw new FarmError('job.immovable', obstacles.map(({ message }) => message).join('; '), first.remedy);
     await ask(link, home, keepCall, { job: id, life });

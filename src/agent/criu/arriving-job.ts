@@ -6,16 +6,17 @@ import type { Duplex } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
-import type { ArrivingJob } from '../job/types.ts';
+import type { ArrivingJob, LargeImage } from '../job/types.ts';
 import { hurried } from '../machine/precedence.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import { type Body, holders, makePlace, type Place, type Places, removePlace } from './body.ts';
 import type { Cgroup } from './cgroup.ts';
 import { type PageServer, type Restorer, startPageServer, startRestorer } from './criu.ts';
+import { passportName } from './dumps.ts';
 import { closeEnds, closeSides, type Ends, namesOf, type Sides, startHolder } from './holder.ts';
 import { unpackImages } from './images.ts';
 import { readPassport, writeRecord } from './job-record.ts';
-import { type Job, passportName, unreadName } from './running.ts';
+import { type Job, unreadName } from './running.ts';
 import { checkSameFiles } from './same-files.ts';
 
 /** Pause between two looks for sessions that criu has made, in milliseconds. Each new session begins without precedence. */
@@ -90,12 +91,13 @@ export class Arrival implements ArrivingJob {
     return server.pages;
   }
 
-  async restore(images: Buffer, unread: Buffer): Promise<void> {
+  async restore(images: Buffer, unread: Buffer, large: readonly LargeImage[] = []): Promise<void> {
     try {
       await this.roundsAreWhole();
       if (this.rounds.length === 0) throw new FarmError('job.unrestorable', 'the images came without pages');
       const directory = this.imageDirectory(this.rounds.length);
       await Promise.all(unpackImages(images).map(({ name, content }) => writeFile(join(directory, name), content, { mode: 0o600 })));
+      for (const image of large) await writeFile(join(directory, image.name), image.pieces(), { mode: 0o600 });
       await this.stand(directory, unread, true);
       await rm(join(this.directory, 'rounds'), { recursive: true, force: true });
     } catch (error) {

@@ -12,7 +12,7 @@ import { type Body, dumperOf, holders, mountSources, type PipeNames, type Places
 import { criuError } from './criu-words.ts';
 
 /** Largest deleted file that is carried with a job that has it open. Programs should keep more data in a file with a name. */
-const ghostLimit = '64M';
+const ghostLimit = '1G';
 
 /** Options of every dump and restore. The agent freezes the cgroup itself. No job has a TCP connection when it moves, so no firewall is needed. */
 export const commonOptions: readonly string[] = [

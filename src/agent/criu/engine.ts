@@ -18,6 +18,8 @@ import { type Found, takeOverJobs } from './taking-over.ts';
 
 export interface JobEngineOptions {
   readonly log: Log;
+  /** Id of this node. Default: it is the home of no job. */
+  readonly self?: number;
   readonly rootOf: RootOf;
   /** Returns true if a job gets this mount of spec.mounts from this node instead of its home: the same files, and nearer. Default: never. */
   readonly isOwn?: (spec: JobSpec, mount: string) => boolean;
@@ -64,7 +66,7 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
     isOwn: options.isOwn ?? (() => false),
   };
   await prepare(places);
-  const look = (body: Body): Promise<readonly Obstacle[]> => lookAt(body, options.everywhere ?? (() => true));
+  const look = (body: Body): Promise<readonly Obstacle[]> => lookAt(body, body.spec.home === options.self, options.everywhere ?? (() => true));
   const build = (body: Body, sides: Sides): Job => new Job(places, body, sides, look);
 
   const make: JobEngineService['make'] = async (spec, begin, recorded) => {

@@ -1,16 +1,14 @@
 // Packs the files of a directory of criu images into one buffer, and unpacks them.
 // Format: u32 number of files; then for each file u16 length of the name, u32 length of the content, the name and the content.
 import { WireError } from '../../base/errors.ts';
+import { isImageName } from '../messages/moves.ts';
 
 export interface ImageFile {
   readonly name: string;
   readonly content: Buffer;
 }
 
-const nameMax = 255;
 const filesMax = 100_000;
-/** Form of the names that criu gives to images; none contains a directory. */
-const nameForm = /^[A-Za-z0-9_][A-Za-z0-9._-]*$/;
 
 export function packImages(files: readonly ImageFile[]): Buffer {
   const head = Buffer.alloc(4);
@@ -40,7 +38,7 @@ export function unpackImages(bytes: Buffer): readonly ImageFile[] {
   for (let index = 0; index < count; index += 1) {
     const lengths = take(6);
     const name = take(lengths.readUInt16BE(0)).toString('latin1');
-    if (name.length > nameMax || !nameForm.test(name)) throw new WireError('images.name', at, `"${name.slice(0, 80)}" is no name of an image`);
+    if (!isImageName(name)) throw new WireError('images.name', at, `"${name.slice(0, 80)}" is no name of an image`);
     files.push({ name, content: take(lengths.readUInt32BE(2)) });
   }
   if (at !== bytes.length) throw new WireError('images.long', at, `${bytes.length - at} bytes follow the last file`);

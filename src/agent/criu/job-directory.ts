@@ -1,9 +1,10 @@
 // Reads what other processes write into a job's directory: the holder its exit status, and criu its images.
-import { watch } from 'node:fs';
-import { readdir, readFile } from 'node:fs/promises';
+import { createReadStream, readdirSync, readFileSync, statSync, watch } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
-import type { ImageFile } from './images.ts';
+import type { FrozenJob, LargeImage } from '../job/types.ts';
+import { imagesMax } from '../messages/moves.ts';
+import { type ImageFile, packImages } from './images.ts';
 import { textNow } from './processes.ts';
 
 /** Waits for a line in a file that another process writes, and returns the line. Returns undefined as soon as `given` says that nobody needs it any more. */
@@ -26,11 +27,21 @@ export async function lineOf(directory: string, name: string, given: () => boole
   }
 }
 
-/** Reads criu's images in a directory, without the log. The pages are not among them, because they went to the page server. */
-export async function filesIn(directory: string): Promise<readonly ImageFile[]> {
-  const entries = await readdir(directory, { withFileTypes: true });
-  const names = entries.filter((entry) => entry.isFile() && entry.name !== 'criu.log').map(({ name }) => name);
-  const files = await Promise.all(names.map(async (name) => ({ name, content: await readFile(join(directory, name)) })));
+/** Most bytes of images that are packed into one buffer, with room for their names. Agents of the released version take no others. */
+const packedMax = imagesMax - 2 ** 20;
+
+/** Returns criu's images in a directory, without the log. The pages are not among them, because they went to the page server. */
+export function imagesIn(directory: string): Pick<FrozenJob, 'images' | 'large'> {
+  const names = readdirSync(directory, { withFileTypes: true }).flatMap((entry) => (entry.isFile() && entry.name !== 'criu.log' ? [entry.name] : []));
   if (!names.includes('inventory.img')) throw new FarmError('job.immovable', 'criu left no images', 'see the log of the agent');
-  return files;
+  const all = names.map((name) => ({ name, bytes: statSync(join(directory, name)).size })).sort((one, other) => one.bytes - other.bytes);
+  const packed: ImageFile[] = [];
+  const large: LargeImage[] = [];
+  let sum = 0;
+  for (const { name, bytes } of all) {
+    sum += bytes;
+    if (sum <= packedMax) packed.push({ name, content: readFileSync(join(directory, name)) });
+    else large.push({ name, bytes, pieces: () => createReadStream(join(directory, name)) });
+  }
+  return { images: packImages(packed), large };
 }

@@ -15,10 +15,10 @@ import { parseInetSockets, parseInodes, parseUnixSockets } from './sockets.ts';
 const namespaceNames = ['cgroup', 'ipc', 'mnt', 'net', 'pid', 'time', 'user', 'uts'] as const;
 
 /** Returns the reasons for which a job cannot move. `everywhere`: returns true if every node sees the files of this mount of the home node. */
-export async function lookAt(body: Body, everywhere: (mount: string) => boolean): Promise<readonly Obstacle[]> {
+export async function lookAt(body: Body, isAtHome: boolean, everywhere: (mount: string) => boolean): Promise<readonly Obstacle[]> {
   const pids = body.cgroup.pids().filter((pid) => pid !== body.pid);
   const local = localMounts(await readFile(`/proc/${body.pid}/mountinfo`, 'utf8'), body.spec.mounts, everywhere);
-  const processes = (await Promise.all(pids.map((pid) => existing(processFacts(pid, local.size > 0))))).filter((facts) => facts !== undefined);
+  const processes = (await Promise.all(pids.map((pid) => existing(processFacts(pid, isAtHome))))).filter((facts) => facts !== undefined);
   const sockets = processes.some(({ files }) => files.some(({ path }) => socketInode(path) !== undefined));
   const facts: JobFacts = {
     processes,
@@ -39,8 +39,7 @@ export function localMounts(mountinfo: string, mounts: readonly string[], everyw
   return found;
 }
 
-/** `withMounts`: true if it matters on which mount a file is. */
-async function processFacts(pid: number, withMounts: boolean): Promise<ProcessFacts> {
+async function processFacts(pid: number, isAtHome: boolean): Promise<ProcessFacts> {
   const [stat = '', status = '', limits = ''] = ['stat', 'status', 'limits'].map((name) => readFileSync(`/proc/${pid}/${name}`, 'utf8'));
   const lockLimit = /^Max locked memory +(\S+)/m.exec(limits)?.[1];
   return {
@@ -50,7 +49,7 @@ async function processFacts(pid: number, withMounts: boolean): Promise<ProcessFa
     locked: Number(/^VmLck:\s+(\d+)/m.exec(status)?.[1] ?? 0) * 1024,
     lockLimit: lockLimit === undefined || lockLimit === 'unlimited' ? undefined : Number(lockLimit),
     tracer: Number(/^TracerPid:\s+(\d+)/m.exec(status)?.[1] ?? 0),
-    files: readdirSync(`/proc/${pid}/fd`).flatMap((fd) => openFile(pid, fd, withMounts) ?? []),
+    files: readdirSync(`/proc/${pid}/fd`).flatMap((fd) => openFile(pid, fd, isAtHome) ?? []),
     maps: mappedFiles(await readFile(`/proc/${pid}/maps`, 'utf8')),
     namespaces: namespacesOf(pid),
   };
@@ -61,11 +60,13 @@ export function mappedFiles(maps: string): readonly string[] {
   return [...new Set([...maps.matchAll(/^\S+ \S+ \S+ \S+ \d+ +(\/.*)$/gm)].map(([, path = '']) => path))];
 }
 
-function openFile(pid: number, fd: string, withMounts: boolean): OpenFile | undefined {
+function openFile(pid: number, fd: string, isAtHome: boolean): OpenFile | undefined {
   return ifThere(() => {
     const path = readlinkSync(`/proc/${pid}/fd/${fd}`);
-    const mount = withMounts ? /^mnt_id:\s+(\d+)$/m.exec(readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'utf8'))?.[1] : undefined;
-    return { path, mount: mount === undefined ? undefined : Number(mount) };
+    const facts = path.startsWith('/') ? readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'utf8') : '';
+    const mount = /^mnt_id:\s+(\d+)$/m.exec(facts)?.[1];
+    // A lock that was taken away from home is unseen there in any case, and must not keep the job from going back.
+    return { path, mount: mount === undefined ? undefined : Number(mount), isLocked: isAtHome && /^lock:/m.test(facts) };
   });
 }
 

@@ -1,6 +1,6 @@
 // Finds the reasons for which a job cannot move, in the facts that /proc has about its processes. Pure.
 // proc_pid_fd(5), proc_pid_status(5), sched(7), proc_net(5).
-import type { Obstacle } from '../messages/jobs.ts';
+import { lockObstacle, type Obstacle } from '../messages/jobs.ts';
 
 /** Facts from /proc about one process. */
 export interface ProcessFacts {
@@ -26,6 +26,8 @@ export interface ProcessFacts {
 export interface OpenFile {
   readonly path: string;
   readonly mount: number | undefined;
+  /** True if the process has a lock on the file that other programs of its home can see. */
+  readonly isLocked?: boolean;
 }
 
 export interface SocketFacts {
@@ -92,7 +94,7 @@ function ofProcess(process: ProcessFacts, namespaces: readonly string[]): readon
   return found;
 }
 
-function ofFile(process: ProcessFacts, { path, mount }: OpenFile, job: JobFacts, inside: ReadonlySet<string>): readonly Obstacle[] {
+function ofFile(process: ProcessFacts, { path, mount, isLocked }: OpenFile, job: JobFacts, inside: ReadonlySet<string>): readonly Obstacle[] {
   const inode = socketInode(path);
   if (inode !== undefined) return ofSocket(process, job.sockets.get(inode), inside);
   const object = /^anon_inode:\[?([^\]]+)\]?$/.exec(path)?.[1];
@@ -105,6 +107,10 @@ function ofFile(process: ProcessFacts, { path, mount }: OpenFile, job: JobFacts,
   if (isDevice(path)) return [device(process, path, 'has open')];
   const removed = ofRemoved(process, path, 'has open');
   if (removed.length > 0) return removed;
+  if (isLocked === true && !path.startsWith('/dev/shm/')) {
+    const message = `${who(process)} holds a lock on ${path}, which other programs would not see any more`;
+    return [{ code: lockObstacle, message, remedy: 'it moves when it has let the lock go; take the lock outside of the job: flock FILE mosrun PROGRAM' }];
+  }
   const local = mount === undefined ? undefined : job.localMounts.get(mount);
   if (local !== undefined)
     return [

@@ -1,37 +1,32 @@
 // A job that runs on this node: its streams, its signals, its end, and its departure to another node.
-// The memory leaves in rounds of pages while the job runs on; a last dump of the frozen job has the rest.
 import { writeFileSync } from 'node:fs';
-import { mkdir, readFile, readlink, rm, writeFile } from 'node:fs/promises';
+import { readFile, readlink, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
 import { type JobNotes, jobNotes } from '../job/notes.ts';
 import type { FrozenJob, Round, RunningJob, TakePages, Usage } from '../job/types.ts';
-import { equal, hurried, last } from '../machine/precedence.ts';
+import { equal, last } from '../machine/precedence.ts';
 import type { Window } from '../messages/job-spec.ts';
 import type { Obstacle } from '../messages/jobs.ts';
 import type { Ended } from '../messages/streams.ts';
 import { InputPipe, lyingIn, OutputPipe } from '../streams/pipes.ts';
 import { type Body, endProcess, type Places, removePlace } from './body.ts';
-import { type Dumper, type DumpOptions, startDumper } from './criu.ts';
-import { parseDumpStatistics } from './criu-words.ts';
+import { Dumps } from './dumps.ts';
 import type { Sides } from './holder.ts';
-import { packImages } from './images.ts';
-import { filesIn, lineOf } from './job-directory.ts';
-import { type Passport, writeRecord } from './job-record.ts';
-import { mendImages } from './mending.ts';
+import { imagesIn, lineOf } from './job-directory.ts';
+import { writeRecord } from './job-record.ts';
 import { codeOf, type ProcessStat, parseMemory, parseProcessStat, recipients, textNow } from './processes.ts';
 import { letSleepOn, type Sleeper, sleepersOf, wouldBeWoken } from './sleepers.ts';
-import { writtenSince } from './soft-dirty.ts';
 import { leadsSession } from './terminal.ts';
 
-const pageBytes = 4096;
-
-export const passportName = 'passport.json';
 export const unreadName = 'unread';
 /** File with input that a move had taken back, and that was not in the pipe again when the previous agent ended. */
 const leftName = 'left';
+
+type Images = Pick<FrozenJob, 'images' | 'large'>;
+const noImages: Images = { images: Buffer.alloc(0) };
 
 export class Job implements RunningJob {
   readonly spec: RunningJob['spec'];
@@ -43,8 +38,7 @@ export class Job implements RunningJob {
   readonly notes: JobNotes;
   private readonly places: Places;
   private readonly body: Body;
-  /** Number of finished rounds of pre-copy, on which the next round builds. */
-  private rounds = 0;
+  private readonly dumps: Dumps;
   /** The code that the job's processes had when they were restored here; none for a job that began here, or that another agent took in. */
   private restoredCode: ReadonlySet<string | undefined> = new Set();
   /** The threads that slept when the job was last frozen. */
@@ -56,6 +50,7 @@ export class Job implements RunningJob {
   constructor(places: Places, body: Body, sides: Sides, look: (body: Body) => Promise<readonly Obstacle[]>) {
     this.places = places;
     this.body = body;
+    this.dumps = new Dumps(body);
     this.look = look;
     this.spec = body.spec;
     this.pid = body.pid;
@@ -126,45 +121,19 @@ export class Job implements RunningJob {
     return !wouldBeWoken(this.body.cgroup);
   }
 
-  async copy(pages: TakePages): Promise<Round> {
-    const round = this.rounds + 1;
-    const directory = await this.imageDirectory(round);
-    try {
-      await this.withDumper('pre-dump', { directory, previous: this.previous(), pages }, (dumper) => dumper.dump());
-    } catch (error) {
-      await this.forgetRounds();
-      throw error;
-    }
-    this.rounds = round;
-    const written = await Promise.all(this.body.cgroup.pids().map(writtenSince));
-    return { sent: await this.sent(directory), written: written.reduce((sum, each) => sum + each, 0) };
+  copy(pages: TakePages): Promise<Round> {
+    return this.dumps.copy(pages);
   }
 
-  async freeze(pages: TakePages, begun: () => void): Promise<FrozenJob> {
-    const directory = await this.imageDirectory(this.rounds + 1);
-    return this.withDumper('dump', { directory, previous: this.previous(), pages }, (dumper) => {
+  freeze(pages: TakePages, begun: () => void): Promise<FrozenJob> {
+    return this.dumps.last(pages, (dump, directory) => {
       begun();
-      return this.freezeToSave(async () => {
-        await this.dump(dumper, directory);
-        return packImages(await filesIn(directory));
-      });
+      return this.freezeToSave(() => dump(this.sleepers).then(() => imagesIn(directory)));
     });
   }
 
-  private async withDumper<Value>(kind: 'pre-dump' | 'dump', options: DumpOptions, act: (dumper: Dumper) => Promise<Value>): Promise<Value> {
-    const dumper = await startDumper(kind, this.body, options);
-    try {
-      // Each process does a part of criu's work itself, and only when it gets the processor.
-      this.body.cgroup.precede(hurried);
-      return await act(dumper);
-    } finally {
-      this.body.cgroup.precede(equal);
-      await dumper.end();
-    }
-  }
-
   /** Freezes the job, and lets `save` make its images. The caller decides how the frozen job goes on. If this fails, the job runs on. */
-  private async freezeToSave(save: () => Promise<Buffer>): Promise<FrozenJob> {
+  private async freezeToSave(save: () => Promise<Images>): Promise<FrozenJob> {
     const before = sleepersOf(this.body.cgroup.threads());
     await this.body.cgroup.freeze();
     let unread = Buffer.alloc(0);
@@ -175,8 +144,7 @@ export class Job implements RunningJob {
       unread = Buffer.concat([await this.input.take(), ...(await this.unreadAfterEnd())]);
       await writeFile(join(this.body.directory, unreadName), unread);
       await writeRecord(this.body, 'frozen');
-      const images = await save();
-      return this.frozen(images, unread);
+      return this.frozen(await save(), unread);
     } catch (error) {
       await this.unfreeze(unread);
       throw error;
@@ -193,8 +161,8 @@ export class Job implements RunningJob {
     return [];
   }
 
-  private frozen(images: Buffer, unread: Buffer): FrozenJob {
-    return { images, unread, give: (node) => writeRecord(this.body, 'given', node), thaw: () => this.unfreeze(unread), discard: () => this.leave() };
+  private frozen(images: Images, unread: Buffer): FrozenJob {
+    return { ...images, unread, give: (node) => writeRecord(this.body, 'given', node), thaw: () => this.unfreeze(unread), discard: () => this.leave() };
   }
 
   /** Takes over a job that the previous agent had frozen. The images are lost with the move for which they were made. */
@@ -202,12 +170,12 @@ export class Job implements RunningJob {
     this.output.drain();
     this.errors?.drain();
     await this.input.take();
-    return this.frozen(Buffer.alloc(0), await readFile(join(this.body.directory, unreadName)));
+    return this.frozen(noImages, await readFile(join(this.body.directory, unreadName)));
   }
 
   /** Lets a job run on that the previous agent was about to freeze, or that criu was saving when that agent was killed. */
   async ensureRunning(): Promise<void> {
-    await this.forgetRounds();
+    await this.dumps.forgetRounds();
     const left = join(this.body.directory, leftName);
     this.input.release(await readFile(left).catch(absent));
     await rm(left, { force: true });
@@ -220,7 +188,7 @@ export class Job implements RunningJob {
     this.input.release(unread);
     await writeRecord(this.body, 'running');
     await letSleepOn(this.sleepers).finally(() => this.body.cgroup.thaw());
-    await this.forgetRounds();
+    await this.dumps.forgetRounds();
   }
 
   private async leave(): Promise<void> {
@@ -241,52 +209,13 @@ export class Job implements RunningJob {
   async checkpoint(directory: string, onStanding: () => void = () => {}): Promise<void> {
     // Output that comes again is left out by its bytes, and the relay of an adopted program does not cut its frames in the same places twice.
     if (this.spec.adopted) throw new FarmError('job.immovable', 'an adopted program has no checkpoints', 'start it with mosrun -A MINUTES');
-    const images = join(directory, 'images');
-    await mkdir(images, { recursive: true, mode: 0o700 });
-    const standing = await this.withDumper('dump', { directory: images, previous: undefined, pages: undefined }, (dumper) =>
-      this.freezeToSave(async () => {
-        await this.dump(dumper, images);
-        return Buffer.alloc(0);
-      }),
-    );
+    const standing = await this.dumps.whole(join(directory, 'images'), (dump) => this.freezeToSave(() => dump(this.sleepers).then(() => noImages)));
     try {
       onStanding();
       await writeFile(join(directory, unreadName), standing.unread, { mode: 0o600 });
     } finally {
       await standing.thaw();
     }
-  }
-
-  /** Lets criu dump the frozen job into `images`, and makes them ready to be restored. */
-  private async dump(dumper: Dumper, images: string): Promise<void> {
-    const { cgroup, pipes, cpuTime } = this.body;
-    await dumper.dump();
-    await mendImages(images, this.sleepers);
-    await writeFile(join(images, passportName), JSON.stringify({ pipes, cpuTime: cpuTime + cgroup.cpuTime() } satisfies Passport));
-  }
-
-  private previous(): string | undefined {
-    return this.rounds === 0 ? undefined : String(this.rounds);
-  }
-
-  private get rounded(): string {
-    return join(this.body.directory, 'rounds');
-  }
-
-  private async imageDirectory(round: number): Promise<string> {
-    const directory = join(this.rounded, String(round));
-    await rm(directory, { recursive: true, force: true });
-    await mkdir(directory, { recursive: true, mode: 0o700 });
-    return directory;
-  }
-
-  private async forgetRounds(): Promise<void> {
-    this.rounds = 0;
-    await rm(this.rounded, { recursive: true, force: true });
-  }
-
-  private async sent(directory: string): Promise<number> {
-    return parseDumpStatistics(await readFile(join(directory, 'stats-dump'))).pagesWritten * pageBytes;
   }
 
   private processes(): readonly ProcessStat[] {

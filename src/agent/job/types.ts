@@ -71,8 +71,18 @@ export interface Round {
 /** Called once with the end of criu's conversation with its page server, to be joined with the stream that `ArrivingJob.listen` returns. */
 export type TakePages = (criu: Duplex) => void;
 
+/** A file of criu's images that is carried piece by piece. */
+export interface LargeImage {
+  readonly name: string;
+  readonly bytes: number;
+  /** Yields the content; called once, for one image after the other. */
+  pieces(): AsyncIterable<Buffer>;
+}
+
 /** A job that stands still here while another node gets it ready. Either `thaw` or `discard` is called, once. */
 export interface FrozenJob {
+  /** The images that are too large for an agent's memory, such as that of /dev/shm. Default: none. */
+  readonly large?: readonly LargeImage[];
   /** The images without the pages, and what restore needs to know. Only `ArrivingJob.restore` reads them. Some 100 kB. */
   readonly images: Buffer;
   /** Input that the job had not read: the target writes it first. */
@@ -90,7 +100,7 @@ export interface ArrivingJob {
   /** Returns the end of a conversation with a page server for the next round. */
   listen(): Promise<Duplex>;
   /** Restores the job once all its pages are here; it stands, frozen. Throws `FarmError` `job.unrestorable`; nothing is left then. */
-  restore(images: Buffer, unread: Buffer): Promise<void>;
+  restore(images: Buffer, unread: Buffer, large?: readonly LargeImage[]): Promise<void>;
   /** Lets the restored job run. */
   run(): Promise<RunningJob>;
   /** Removes all that has come of the job. Also possible after `restore`. */

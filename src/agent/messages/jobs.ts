@@ -57,6 +57,9 @@ export interface Obstacle {
   readonly remedy: string;
 }
 
+/** Code of the one obstacle that keeps a job from moving, and not from a checkpoint. */
+export const lockObstacle = 'lock';
+
 /** The state of a job, as the node where the job runs tells the home: for `where`, `cantmove`, `why` and the like. */
 export interface JobNews {
   readonly id: JobId;

@@ -1,6 +1,7 @@
 // The messages of a move: its handshake, and the two streams that carry the job, `move` and `pages`.
 // cluster/balancing/handshake.ts has the rules of the handshake; each step goes over the link as a question.
-import { amount, type Fields, fields, flag, oneOf, perhaps, signed, text, whole } from '../../base/fields.ts';
+import { WireError } from '../../base/errors.ts';
+import { amount, type Fields, fields, flag, list, oneOf, perhaps, signed, text, whole } from '../../base/fields.ts';
 import { moveReasons } from '../../cluster/balancing/balance.ts';
 import type { MoveId, MoveMessage } from '../../cluster/balancing/handshake.ts';
 import { type Offered, refusalReasons } from '../../cluster/balancing/job-admission.ts';
@@ -111,16 +112,33 @@ export interface ImagesHead {
   readonly images: number;
   /** Length of the input that the job had not read, in bytes. */
   readonly unread: number;
+  /** The images that follow after that, one by one. */
+  readonly large: readonly { readonly name: string; readonly bytes: number }[];
 }
 
-/** Most bytes of criu's images without the pages: some 100 kB for most jobs, more for a job with thousands of mappings or files. */
-const imagesMax = 64 * 2 ** 20;
+/** Most bytes of the packed images: some 100 kB for most jobs, more for a job with thousands of mappings or files. */
+export const imagesMax = 64 * 2 ** 20;
 /** Most bytes of unread input. A pipe holds 64 KiB, and 1 MiB at most (pipe(7)). */
 const unreadMax = 2 * 2 ** 20;
+/** Most large images: as many as their line has room for. */
+const largeMax = 500;
 
 export function readImagesHead(value: unknown): ImagesHead {
   const from = fields(value, 'the images');
-  return { positions: readPositions(from.get('positions')), images: whole(from, 'images', 0, imagesMax), unread: whole(from, 'unread', 0, unreadMax) };
+  const large = from.has('large') ? list(from, 'large', largeMax, readLarge) : [];
+  return { positions: readPositions(from.get('positions')), images: whole(from, 'images', 0, imagesMax), unread: whole(from, 'unread', 0, unreadMax), large };
+}
+
+/** Returns true for a name that criu gives to images; none contains a directory. */
+export function isImageName(name: string): boolean {
+  return /^[A-Za-z0-9_][A-Za-z0-9._-]{0,254}$/.test(name);
+}
+
+function readLarge(value: unknown): ImagesHead['large'][number] {
+  const from = fields(value, 'an image');
+  const name = text(from, 'name');
+  if (!isImageName(name)) throw new WireError('images.name', 0, `"${name.slice(0, 80)}" is no name of an image`);
+  return { name, bytes: whole(from, 'bytes') };
 }
 
 /** The answer of the target on the stream of a move: a step succeeded, or the reason why it failed. */

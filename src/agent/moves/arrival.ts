@@ -60,7 +60,8 @@ export function arrive({ engine, move, spec, luggage, stream, fault, after, onCo
     const unread = await reader.block(head.unread);
     await fault('restore', spec.id);
     arriving = undefined; // if it cannot be restored nothing is left to be dropped
-    await standing.restore(images, unread);
+    const large = head.large.map((image) => ({ ...image, pieces: () => reader.pieces(image.bytes) }));
+    await standing.restore(images, unread, large);
     arriving = standing;
     ({ positions } = head);
   };

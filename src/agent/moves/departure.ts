@@ -157,12 +157,17 @@ export function depart(options: DepartureOptions): Departure {
     passed('detach');
     await fault('send', id);
     goOn();
-    const { images, unread } = frozen;
-    await write(control, `${JSON.stringify({ positions, images: images.length, unread: unread.length } satisfies ImagesHead)}\n`);
+    const { images, unread, large = [] } = frozen;
+    await write(control, `${JSON.stringify({ positions, images: images.length, unread: unread.length, large } satisfies ImagesHead)}\n`);
     await write(control, images);
     await write(control, unread);
-    passed('send');
-    await heard(answers);
+    // The answer is awaited meanwhile: a target that has no room for the large images says so, and reads no more.
+    const [answer, stream] = [heard(answers), control];
+    const sendLarge = async (): Promise<void> => {
+      for (const image of large) for await (const piece of image.pieces()) await write(stream, piece);
+      passed('send');
+    };
+    await Promise.all([answer, sendLarge()]);
     passed('restore');
   };
 

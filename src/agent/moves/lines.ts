@@ -11,6 +11,8 @@ export interface Reader {
   line<Value>(read: (value: unknown) => Value): Promise<Value>;
   /** Returns the next `length` bytes. */
   block(length: number): Promise<Buffer>;
+  /** Yields the next `length` bytes as they come. */
+  pieces(length: number): AsyncIterable<Buffer>;
 }
 
 /** Reads from `stream`, and does not destroy it. Only one read may wait at a time. */
@@ -22,6 +24,15 @@ export function readerOf(stream: Duplex): Reader {
     if (next.done === true) throw new FarmError('link.down', 'the connection of the move ended');
     return next.value;
   };
+  async function* pieces(length: number): AsyncIterable<Buffer> {
+    for (let left = length; left > 0; ) {
+      if (held.length === 0) held = await more();
+      const piece = held.subarray(0, left);
+      held = held.subarray(piece.length);
+      left -= piece.length;
+      yield piece;
+    }
+  }
   return {
     async line(read) {
       for (;;) {
@@ -35,17 +46,11 @@ export function readerOf(stream: Duplex): Reader {
         held = Buffer.concat([held, await more()]);
       }
     },
+    pieces,
     async block(length) {
-      const parts = [held];
-      let got = held.length;
-      while (got < length) {
-        const chunk = await more();
-        parts.push(chunk);
-        got += chunk.length;
-      }
-      const all = Buffer.concat(parts);
-      held = all.subarray(length);
-      return all.subarray(0, length);
+      const parts: Buffer[] = [];
+      for await (const piece of pieces(length)) parts.push(piece);
+      return Buffer.concat(parts);
     },
   };
 }
