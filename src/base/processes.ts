@@ -16,6 +16,12 @@ export interface RunOptions {
 /** Lines of a failed program's stderr that are quoted: enough for its reason, not its whole log. */
 const quotedLines = 8;
 
+/** The Debian packages of programs that farm runs, and that a bare server lacks. */
+const packages: ReadonlyMap<string, string> = new Map([
+  ...['mmdebstrap', 'openssl', 'syslinux', 'xorriso', 'zstd'].map((name) => [name, name] as const),
+  ...Object.entries({ depmod: 'kmod', ip: 'iproute2', mcopy: 'mtools', mformat: 'mtools', mksquashfs: 'squashfs-tools', xz: 'xz-utils' }),
+]);
+
 /** Returns true if a directory of PATH has the program. */
 export function isInstalled(program: string): boolean {
   const { PATH = '' } = process.env;
@@ -51,7 +57,7 @@ export async function run(command: string, args: readonly string[], options: Run
     child.on('error', (error) => {
       if (options.signal?.aborted === true) return reject(options.signal.reason); // the signal's reason says more than Node's AbortError
       const missing = systemCode(error) === 'ENOENT';
-      reject(missing ? new FarmError('program.missing', `${command} is not installed`, `apt-get install the package that has ${command}`, error) : error);
+      reject(missing ? new FarmError('program.missing', `${command} is not installed`, `apt-get install ${packages.get(command) ?? `the package that has ${command}`}`, error) : error);
     });
     child.on('close', (code, signal) => resolve(signal === null ? String(code) : signal));
   });
