@@ -1,4 +1,5 @@
-// Two hundred moves of adopted programs that check themselves, natively, while agents are stopped and killed at seeded moments.
+// Two hundred moves of adopted programs that check themselves, natively, while the faults of docs/migration.md strike at seeded moments.
+// It needs nft(8), of the package nftables.
 import { setTimeout as delay } from 'node:timers/promises';
 import fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
@@ -26,8 +27,39 @@ const program = `perl -e '$| = 1; @memory = (0) x 50000; open P, ">pid"; print P
   until (-e "go") { $memory[$n++ * 977 % @memory]++; syswrite F, "$n\\n"; print "$n\\n"; select undef, undef, undef, 0.01 }
   $sum += $_ for @memory; exit($sum == $n ? 5 : 6)'`;
 
-/** Each program is asked to move five times; each request meets one of these faults, or none, some milliseconds later. */
-const faults = fc.record({ node: fc.constantFrom(1, 2) as fc.Arbitrary<1 | 2>, signal: fc.constantFrom(undefined, 'SIGTERM', 'SIGKILL'), after: fc.nat(700) });
+/** Holds a fault for some seconds. `mend` ends it. */
+const during = (seconds: number, mend: () => unknown): Promise<unknown> => delay(1000 * seconds).then(mend);
+const jobs = '/run/farm-agent/jobs';
+
+/** The faults, each of which strikes a node or the target of the move. */
+const troubles: Readonly<Record<string, (strike: { node: number; target: number; seconds: number }) => Promise<unknown>>> = {
+  none: async () => {},
+  stopped: ({ node }) => nodes.restart(node, 'SIGTERM'),
+  killed: ({ node }) => nodes.restart(node, 'SIGKILL'),
+  silent({ node, seconds }) {
+    nodes.signalAgent(node, 'SIGSTOP');
+    return during(seconds, () => nodes.signalAgent(node, 'SIGCONT'));
+  },
+  cut({ seconds }) {
+    const rules = 'ip saddr 127.0.0.1 ip daddr 127.0.0.2 drop; ip saddr 127.0.0.2 ip daddr 127.0.0.1 drop';
+    nodes.inNetwork('nft', `table ip cut { chain in { type filter hook input priority 0; ${rules}; }; }`);
+    return during(seconds, () => nodes.inNetwork('nft', 'delete table ip cut'));
+  },
+  // The criu that holds the job at the source is spared: killing that one may end the job, as the manual says.
+  criu: () => nodes.run("for i in $(seq 30); do pkill -KILL -f '^criu (page-server|restore .*--cpu-cap)'; sleep 0.01; done"),
+  async full({ target, seconds }) {
+    await nodes.run(`mount -o remount,size=32m ${jobs} && head -c 32m /dev/zero > ${jobs}/filler`, target);
+    await during(seconds, () => nodes.run(`rm ${jobs}/filler`, target));
+  },
+};
+
+/** Each program is asked to move five times; each request meets a fault, or none, some milliseconds later. */
+const faults = fc.record({
+  node: fc.constantFrom(1, 2),
+  kind: fc.constantFrom(...Object.keys(troubles)),
+  after: fc.nat(500),
+  seconds: fc.integer({ min: 1, max: 4 }),
+});
 const lives = fc.sample(fc.array(faults, { minLength: 5, maxLength: 5 }), { seed: 22, numRuns: 40, unbiased: true });
 
 test.each(lives.map((life, index) => [index + 1, life] as const))('program %i', { timeout: 120_000 }, async (_, life) => {
@@ -35,18 +67,18 @@ test.each(lives.map((life, index) => [index + 1, life] as const))('program %i', 
   const run = (script: string) => nodes.run(`cd ${directory}; ${script}`);
   const ended = run(`${program} | cat > said; echo \${PIPESTATUS[0]}`);
   await run('until [ -s pid ]; do sleep 0.02; done');
-  for (const [index, { node, signal, after }] of life.entries()) {
+  for (const [index, { node, kind, after, seconds }] of life.entries()) {
     const to = 2 - (index % 2);
     await run(`ask $(cat pid) ${to}`);
     await delay(after);
-    if (signal !== undefined) await nodes.restart(node, signal as 'SIGTERM' | 'SIGKILL');
+    await troubles[kind]?.({ node, target: to, seconds });
     await expect.poll(() => run(`ask $(cat pid) ${to} > /dev/null; show $(cat pid)`), { timeout: 60_000, interval: 300 }).toContain(`"node":${to},`);
   }
   await run('touch go');
   expect(await ended).toBe('5\n');
   expect(await run('seq $(wc -l < steps) | cmp - steps && echo each step once')).toBe('each step once\n');
   // A killed agent may lose output (docs/migration.md), but no line comes twice or out of order.
-  const isWhole = life.every(({ signal }) => signal !== 'SIGKILL');
+  const isWhole = life.every(({ kind }) => kind !== 'killed');
   expect(await run(`${isWhole ? 'cmp said steps' : 'sort -ncu said'} && echo in order`)).toBe('in order\n');
   await expect.poll(nodes.leftovers, { timeout: 60_000 }).toEqual([]);
 });

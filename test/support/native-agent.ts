@@ -1,39 +1,49 @@
-// The part of an agent that has jobs, for native-nodes.ts: real criu, gossip, links and deputies, but no NFS. Both nodes see the same files.
+// The part of an agent that has jobs, for native-nodes.ts: real criu, gossip, links and deputies, but no NFS. All nodes see the same files.
 // Node 1 takes orders on a TCP port, as /hpc would: `move PID NODE`, `ask PID NODE` (which does not wait), `show PID`. Events are lines of JSON.
+// Arguments: the node's number, and `count`, `agents` and `visitSeconds` of NativeOptions.
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
+import { giveWay } from '../../src/agent/giving-way.ts';
 import { startLink } from '../../src/agent/link/tls-link.ts';
-import { openSampler } from '../../src/agent/machine/sample.ts';
 import { startMembership } from '../../src/agent/membership/member.ts';
 import { startMigration } from '../../src/agent/migration.ts';
+import { ownFacts } from '../../src/agent/own-facts.ts';
 import { openState } from '../../src/agent/settings/kept-state.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { sentence } from '../../src/base/errors.ts';
 import type { Log } from '../../src/base/log.ts';
 import { noFlags } from '../../src/cluster/entry.ts';
+import { groupSampler } from './group-sampler.ts';
 
-const id = Number(process.argv[2]);
-const addresses = new Map([1, 2].map((node) => [node, ipv4(`127.0.0.${node}`)]));
+const [id = 1, count = 2, , visitSeconds = 0] = process.argv.slice(2).map(Number);
+const isBalancing = process.argv[4] === 'balancing';
+const addresses = new Map(Array.from({ length: count }, (_, index) => [index + 1, ipv4(`127.0.0.${index + 1}`)]));
 const map = () => ({ addresses, ids: new Map([...addresses].map(([node, address]) => [address, node])) });
 const log: Log = (_level, event, fields) => void process.stdout.write(`${JSON.stringify({ event, ...fields })}\n`);
 const self = { id, address: ipv4(`127.0.0.${id}`) };
 const keys = () => [Buffer.from('k'.repeat(64))] as const;
-const flags = { ...noFlags, stay: true };
+const flags = { ...noFlags, stay: !isBalancing };
 const state = await openState('/run/state', { flags, gateways: 0, speed: undefined }, log);
-const facts = { flags, guests: 0, version: '0', speed: 1, cpus: 1, measures: undefined };
+const now = () => performance.now();
+const sampler = groupSampler();
+let guests = (): number => 0;
+const rule = isBalancing ? { hours: undefined, awayAfter: 1000 * visitSeconds } : undefined;
+const way = giveWay({ rule, flags: () => flags, guests: () => guests(), tell: () => tell(), now, log });
+const own = ownFacts({ state, flags: way.flags, sampler, guests: () => guests(), version: '0', now });
 const refuse = (reason: string) => log('warn', 'refused', { reason });
 const { table, tell } = await startMembership({
-  ...{ cluster: 'farm', port: 5428, interval: 200, self, incarnation: state.get().incarnation },
-  ...{ map, keys, facts: () => facts, refuse, onChange() {}, log },
+  ...{ cluster: 'farm', port: 5428, interval: isBalancing ? 1000 : 200, self, incarnation: state.get().incarnation },
+  ...{ map, keys, facts: isBalancing ? own.measure : own.facts, refuse, onChange() {}, log },
 });
 const link = await startLink({ self, map, keys, refuse, log });
 const migration = await startMigration({
   ...{ self, agentVersion: '0', incarnation: state.get().incarnation, map, names: () => new Map(), keys, table, state, link, refuse, log },
-  ...{ sampler: openSampler(performance.now()), measures: () => undefined, rootOf: async () => '/', image: '', server: '127.0.0.1', homeLost: 'kill' },
-  ...{ adopt: 'all', way: { flags: () => flags, isSeated: () => false }, tell, report() {} },
+  ...{ sampler, measures: own.measures, rootOf: async () => '/', image: '', server: '127.0.0.1', homeLost: 'kill' },
+  ...{ adopt: 'all', way, tell, report() {} },
 });
 const { source } = migration;
+({ guests } = migration);
 const show = (pid: number) => source.jobs().find((job) => job.pid === pid) ?? source.plain(pid);
 
 async function obey([order, word, node = '']: readonly string[]): Promise<string> {

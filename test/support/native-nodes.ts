@@ -1,29 +1,44 @@
-// Two nodes on this machine's own kernel, made of namespaces and the root of the built image. Jobs move between them at native speed.
+// Nodes on this machine's own kernel, made of namespaces and the root of the built image. Jobs move between them at native speed.
 // Only root's programs move here: for those of other users criu needs CAP_SYS_RESOURCE, which containers lack.
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
+import { pathToFileURL } from 'node:url';
 import { cgroupsTop } from '../../src/agent/adoption/holding.ts';
 import { Cgroup } from '../../src/agent/criu/cgroup.ts';
 import { bundle, type Line } from '../interop/namespaces.ts';
 import { sharedImages, top } from './farm-under-test.ts';
 
+export interface NativeOptions {
+  /** A tree of Debian with criu, node and perl. Default: the image of the boot tests. */
+  readonly root?: string;
+  /** Default: 2. */
+  readonly count?: number;
+  /** `asked`, the default: jobs move only on request. `balancing`: they spread, and leave a node for `visitSeconds` at which somebody logs in. */
+  readonly agents?: 'asked' | 'balancing' | 'none';
+  readonly visitSeconds?: number;
+}
+
 export interface NativeNodes {
-  /** /tmp of both nodes. */
+  /** /tmp of all nodes. */
   readonly shared: string;
-  /** The events of both agents, each with its `node`. */
+  /** The events of all agents, each with its `node`. */
   readonly events: readonly Line[];
-  /** Starts a script for bash in a session of root on node 1. It has the commands `move PID NODE`, `ask PID NODE`, `show PID` and `mosrun`. */
-  start(script: string): ChildProcessWithoutNullStreams;
+  /** Starts a script for bash in a session of root, by default on node 1. It has the commands `move PID NODE`, `ask PID NODE`, `show PID` and `mosrun`. */
+  start(script: string, node?: number): ChildProcessWithoutNullStreams;
   /** Returns all that such a script prints. */
-  run(script: string): Promise<string>;
+  run(script: string, node?: number): Promise<string>;
   /** Ends an agent by a signal, with all that it has started as systemd does after SIGKILL, and starts the next one. */
-  restart(node: 1 | 2, signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
+  restart(node: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
+  signalAgent(node: number, signal: NodeJS.Signals): void;
+  /** Runs a program of this machine in the network of the nodes. */
+  inNetwork(...words: readonly string[]): void;
+  /** Returns the processor time that all processes of a node have used, in milliseconds. */
+  cpuTime(node: number): number;
   /** Settles as soon as a job on node 1 has a file of this name in its directory, or after five seconds: the file may have been there too briefly. */
   whenMade(name: string): Promise<void>;
   /** Returns the cgroups that are left of jobs and adoptions. */
@@ -32,24 +47,24 @@ export interface NativeNodes {
 }
 
 const env = { PATH: '/tmp/bin:/usr/sbin:/usr/bin:/sbin:/bin', TERM: 'dumb', HOME: '/tmp' };
-const enter = fileURLToPath(new URL('../../bench/migration/enter.sh', import.meta.url));
+const enter = join(top, 'bench/migration/enter.sh');
 const orderScript = /* bash */ `#!/bin/bash
 exec 9<>/dev/tcp/127.0.0.1/7100
 echo "\${0##*/} $*" >&9
 cat <&9`;
 
-/** `root`: a tree of Debian with criu, node and perl. */
-export async function startNativeNodes(root = join(sharedImages, 'debian-13', 'current', 'root')): Promise<NativeNodes> {
+export async function startNativeNodes(options: NativeOptions = {}): Promise<NativeNodes> {
+  const { root = join(sharedImages, 'debian-13', 'current', 'root'), count = 2, agents: kind = 'asked', visitSeconds = 10 } = options;
   const shared = mkdtempSync(join(tmpdir(), 'farm-native-'));
   chmodSync(shared, 0o1777);
   mkdirSync(join(shared, 'bin'));
   for (const name of ['move', 'ask', 'show']) writeFileSync(join(shared, 'bin', name), orderScript, { mode: 0o755 });
   writeFileSync(join(shared, 'bin', 'mosrun'), readFileSync(join(top, 'src/agent/tools/mosrun')), { mode: 0o755 });
-  await bundle(new URL('native-agent.ts', import.meta.url), join(shared, 'agent.mjs'));
+  await bundle(pathToFileURL(join(top, 'test/support/native-agent.ts')), join(shared, 'agent.mjs'));
   const groups = join(cgroupsTop(), `farm-native-${process.pid}`);
   const events: Line[] = [];
 
-  /** Starts the process that keeps a node's namespaces. The second node has the network of the first. */
+  /** Starts the process that keeps a node's namespaces. All nodes have the network of the first. */
   async function boot(node: number, network: readonly string[]): Promise<number> {
     for (const name of ['user.slice/session', 'farm-agent.service']) mkdirSync(join(groups, String(node), name), { recursive: true });
     const inside = [
@@ -73,15 +88,16 @@ export async function startNativeNodes(root = join(sharedImages, 'debian-13', 'c
     return keeper.pid ?? 0;
   }
   const first = await boot(1, ['unshare', '--net']);
-  const keepers = { 1: first, 2: await boot(2, ['nsenter', '--net', '--target', String(first)]) };
-  const within = (node: 1 | 2, group: string, words: readonly string[]): ChildProcessWithoutNullStreams => {
+  const keepers = new Map([[1, first]]);
+  for (let node = 2; node <= count; node++) keepers.set(node, await boot(node, ['nsenter', '--net', '--target', String(first)]));
+  const within = (node: number, group: string, words: readonly string[]): ChildProcessWithoutNullStreams => {
     const script = /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"';
-    const entering = ['nsenter', '--mount', '--net', '--cgroup', '--target', String(keepers[node])];
+    const entering = ['nsenter', '--mount', '--net', '--cgroup', '--target', String(keepers.get(node))];
     return spawn('sh', ['-c', script, join(groups, String(node), group), ...entering, ...words], { env, detached: true });
   };
 
-  async function startAgent(node: 1 | 2): Promise<ChildProcessWithoutNullStreams> {
-    const agent = within(node, 'farm-agent.service', ['node', '/tmp/agent.mjs', String(node)]);
+  async function startAgent(node: number): Promise<ChildProcessWithoutNullStreams> {
+    const agent = within(node, 'farm-agent.service', ['node', '/tmp/agent.mjs', ...[node, count, kind, visitSeconds].map(String)]);
     agent.stderr.pipe(process.stderr);
     await new Promise<void>((resolve, reject) => {
       agent.once('exit', () => reject(new Error(`agent ${node} has ended: ${JSON.stringify(events.slice(-5))}`)));
@@ -92,11 +108,17 @@ export async function startNativeNodes(root = join(sharedImages, 'debian-13', 'c
     });
     return agent;
   }
-  const agents = { 1: await startAgent(1), 2: await startAgent(2) };
+  const agents = new Map<number, ChildProcessWithoutNullStreams>();
+  if (kind !== 'none') for (const node of keepers.keys()) agents.set(node, await startAgent(node));
+  const agentOf = (node: number): ChildProcessWithoutNullStreams => {
+    const agent = agents.get(node);
+    if (agent === undefined) throw new Error(`node ${node} has no agent`);
+    return agent;
+  };
 
   // The streams of a child of Node.js are sockets, and a program with a socket is not adopted.
   const piped = /* sh */ 'cd /tmp && cat | bash -c "$0" 2>&1 | cat';
-  const start = (script: string) => within(1, 'user.slice/session', ['sh', '-c', piped, script]);
+  const start = (script: string, node = 1) => within(node, 'user.slice/session', ['sh', '-c', piped, script]);
   const below = (path: string): readonly string[] =>
     existsSync(path)
       ? readdirSync(path, { withFileTypes: true }).flatMap((each) => (each.isDirectory() ? [...below(join(path, each.name)), join(path, each.name)] : []))
@@ -106,8 +128,8 @@ export async function startNativeNodes(root = join(sharedImages, 'debian-13', 'c
     shared,
     events,
     start,
-    async run(script) {
-      const shell = start(script);
+    async run(script, node) {
+      const shell = start(script, node);
       let said = '';
       shell.stdin.end();
       for (const stream of [shell.stdout, shell.stderr]) stream.on('data', (chunk) => (said += chunk));
@@ -115,12 +137,15 @@ export async function startNativeNodes(root = join(sharedImages, 'debian-13', 'c
       return said;
     },
     async restart(node, signal) {
-      const ended = once(agents[node], 'exit');
-      agents[node].kill(signal);
+      const ended = once(agentOf(node), 'exit');
+      agentOf(node).kill(signal);
       await ended;
       await new Cgroup(join(groups, String(node), 'farm-agent.service')).kill();
-      agents[node] = await startAgent(node);
+      agents.set(node, await startAgent(node));
     },
+    signalAgent: (node, signal) => void agentOf(node).kill(signal),
+    inNetwork: (...words) => void execFileSync('nsenter', ['--net', '--target', String(first), ...words]),
+    cpuTime: (node) => new Cgroup(join(groups, String(node))).cpuTime(),
     async whenMade(name) {
       const jobs = `/proc/${first}/root/run/farm-agent/jobs`;
       for (const end = Date.now() + 5000; Date.now() < end && !readdirSync(jobs).some((job) => existsSync(join(jobs, job, name))); ) await delay(1);

@@ -3,10 +3,12 @@
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { expect, vi } from 'vitest';
 import { parseDocument } from 'yaml';
+import { Cgroup } from '../../src/agent/criu/cgroup.ts';
 import { ownHardware } from '../../src/agent/machine/hardware.ts';
 import { builtinOverlay } from '../../src/cli/package.ts';
 import { noFlags } from '../../src/cluster/entry.ts';
@@ -55,7 +57,7 @@ export function asAnn(directory: string, line: string): readonly string[] {
 export const patience = { timeout: 120_000, interval: 500 } as const;
 export const bothIdle = 'n1 idle none\nn2 idle none';
 
-const ids = { n1: 1, n2: 2 } as const;
+const ids = { n1: 1, n2: 2, n3: 3 } as const;
 export type NativeNode = keyof typeof ids;
 
 /** Slurm without systemd and without controllers of cgroups, which this machine may keep for itself. */
@@ -68,27 +70,30 @@ export class NativeQueue {
   readonly directory: string;
   readonly log: string;
   /** The parts of each node's reports that differ from those of a quiet node with this machine's hardware. */
-  readonly told: Record<NativeNode, Partial<AgentReport> & { readonly block?: boolean }> = { n1: {}, n2: {} };
+  readonly told: Record<NativeNode, Partial<AgentReport> & { readonly block?: boolean }> = { n1: {}, n2: {}, n3: {} };
+  private readonly names: readonly NativeNode[];
   private readonly prefix = `fq${process.pid}`;
   private readonly cgroup: string;
   private readonly nodes = new Map<NativeNode, { readonly child: ChildProcess; readonly reporter: NodeJS.Timeout }>();
   private server: ChildProcess | undefined;
 
-  constructor(name: string, packages: readonly string[] = []) {
+  constructor(name: string, packages: readonly string[] = [], hasThird = false) {
     this.directory = makeBatchFarm(name, packages);
+    this.names = hasThird ? ['n1', 'n2', 'n3'] : ['n1', 'n2'];
+    if (hasThird) farm(this.directory, 'add-node', '52:54:00:ba:00:03');
     this.log = join(this.directory, 'serve.log');
     this.cgroup = join(execFileSync('findmnt', ['-nfo', 'TARGET', '-t', 'cgroup2'], { encoding: 'utf8' }).trim(), this.prefix);
     mkdirSync(join(this.directory, 'batch', 'conf'), { recursive: true });
     writeFileSync(join(this.directory, 'batch', 'conf', 'cgroup.conf'), withoutSystemd['cgroup.conf']);
     this.addToSlurmConf('');
     for (const path of [checkpointsPath, '/home']) mkdirSync(sharedDirectory(this.directory, path), { recursive: true });
-    makeSpaces(['server', ...Object.keys(ids)].map((each) => this.space(each)));
+    makeSpaces(['server', ...this.names].map((each) => this.space(each)));
     const server = ['-n', this.space('server')];
     ip(...server, 'link', 'add', 'farm0', 'up', 'type', 'bridge');
     ip(...server, 'address', 'add', '10.11.0.1/24', 'broadcast', '+', 'dev', 'farm0');
-    for (const [node, id] of Object.entries(ids)) {
+    for (const node of this.names) {
       ip(...server, 'link', 'add', node, 'up', 'master', 'farm0', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', this.space(node));
-      ip('-n', this.space(node), 'address', 'add', `10.11.0.1${id}/24`, 'dev', 'eth0');
+      ip('-n', this.space(node), 'address', 'add', `10.11.0.1${ids[node]}/24`, 'dev', 'eth0');
       ip('-n', this.space(node), 'link', 'set', 'eth0', 'up');
     }
   }
@@ -144,7 +149,7 @@ export class NativeQueue {
     this.nodes.delete(node);
     clearInterval(reporter);
     await end(child, 'SIGKILL');
-    await vi.waitFor(() => expect(readFileSync(join(this.cgroup, node, 'cgroup.events'), 'utf8')).toContain('populated 0'), patience);
+    await shows(() => readFile(join(this.cgroup, node, 'cgroup.events'), 'utf8'), /populated 0/);
     await this.reported;
     await this.report(node, 'leaving');
   }
@@ -191,20 +196,34 @@ export class NativeQueue {
     return this.root('farm doctor | grep batch');
   }
 
-  /** Starts the server and both nodes, and waits until they are idle. */
+  /** Returns the processor time that all nodes have used, in milliseconds. */
+  cpuTime(): number {
+    return new Cgroup(this.cgroup).cpuTime();
+  }
+
+  /** Starts the server and all nodes, and waits until they are idle. */
   async start(): Promise<void> {
     this.startServer();
-    for (const node of ['n1', 'n2'] as const) this.boot(node);
+    for (const node of this.names) this.boot(node);
     // Nodes have 1 MB until Slurm is told their hardware, and commands may fail while it is told.
-    await vi.waitFor(async () => expect(await this.root('sinfo -h -N -p all -o %m')).toMatch(/^\d\d+\n\d\d+$/), patience);
-    await vi.waitFor(async () => expect(await this.states()).toBe(bothIdle), patience);
+    await shows(() => this.root('sinfo -h -N -p all -o %m || true'), new RegExp(`^${this.names.map(() => '\\d\\d+').join('\n')}$`));
+    await shows(() => this.states(), new RegExp(`^${this.names.map((node) => `${node} idle none`).join('\n')}$`));
   }
 
   async close(): Promise<void> {
     for (const node of [...this.nodes.keys()]) await this.shutDown(node);
     await this.endServer('SIGTERM');
-    removeSpaces(['server', ...Object.keys(ids)].map((each) => this.space(each)));
+    removeSpaces(['server', ...this.names].map((each) => this.space(each)));
     if (existsSync(this.cgroup)) removeCgroup(this.cgroup);
+  }
+}
+
+/** Waits until a text has this form. A benchmark uses this file too, and has no `expect`. */
+async function shows(read: () => Promise<string>, form: RegExp): Promise<void> {
+  const until = Date.now() + patience.timeout;
+  for (let text = await read(); !form.test(text); text = await read()) {
+    if (Date.now() > until) throw new Error(`expected ${form}, and got: ${text}`);
+    await delay(patience.interval);
   }
 }
 

@@ -1,0 +1,95 @@
+// The side of Debian's HTCondor: three nodes that evict a job when their console is used, and a fourth as the server, whose processor time is not counted.
+import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { farm, makeFarm, top } from '../../test/support/farm-under-test.ts';
+import { startNativeNodes } from '../../test/support/native-nodes.ts';
+import { type Side, visits } from './side.ts';
+
+const server = 4;
+
+/** The nodes are in a network namespace with nothing else, so nobody has to prove anything. HTCondor's desktop policy evicts after ten minutes; here at once. */
+const settings = (node: number): string => `RELEASE_DIR = /usr
+LIBEXEC = /usr/libexec/condor
+LOCAL_DIR = /run/condor
+LOCAL_CONFIG_DIR =
+CONDOR_HOST = 127.0.0.${server}
+NETWORK_INTERFACE = 127.0.0.${node}
+NETWORK_HOSTNAME = n${node}.farm
+BIND_ALL_INTERFACES = false
+ENABLE_IPV6 = false
+USE_SHARED_PORT = false
+UID_DOMAIN = farm
+TRUST_UID_DOMAIN = true
+FILESYSTEM_DOMAIN = farm
+SEC_DEFAULT_AUTHENTICATION_METHODS = CLAIMTOBE
+SEC_CLIENT_AUTHENTICATION_METHODS = CLAIMTOBE
+SEC_USE_FAMILY_SESSION = false
+${['READ', 'WRITE', 'DAEMON', 'NEGOTIATOR', 'ADMINISTRATOR'].map((level) => `ALLOW_${level} = *`).join('\n')}
+DAEMON_LIST = MASTER ${node === server ? 'COLLECTOR NEGOTIATOR SCHEDD' : 'STARTD'}
+NEGOTIATOR_INTERVAL = 5
+NEGOTIATOR_CYCLE_DELAY = 2
+BASE_CGROUP =
+MOUNT_UNDER_SCRATCH =
+NUM_CPUS = 1
+use feature : StaticSlots
+RUNBENCHMARKS = false
+CONSOLE_DEVICES = ../run/keyboard
+POLLING_INTERVAL = 2
+UPDATE_INTERVAL = 5
+START = ConsoleIdle >= ${visits.stay}
+PREEMPT = ConsoleIdle < ${visits.stay}
+WANT_SUSPEND = false
+`;
+
+/** Returns the root of an image with HTCondor, which is built once. */
+function condorRoot(): string {
+  const images = join(top, '.farm', 'condor-images');
+  const root = join(images, 'condor', 'current', 'root');
+  if (existsSync(root)) return root;
+  const directory = makeFarm('visits-condor');
+  rmSync(join(directory, 'images'));
+  mkdirSync(images, { recursive: true });
+  symlinkSync(images, join(directory, 'images'));
+  farm(directory, 'image', 'recipe', 'condor', '--from', 'debian-13', '--add', 'condor');
+  farm(directory, 'image', 'build', 'condor');
+  return root;
+}
+
+export async function condorSide(): Promise<Side> {
+  const nodes = await startNativeNodes({ root: condorRoot(), count: server, agents: 'none' });
+  const on = (node: number, line: string): Promise<string> => nodes.run(`export CONDOR_CONFIG=/tmp/condor.${node}; ${line}`, node);
+  const asUser = (line: string): Promise<string> => on(server, `setpriv --reuid=daemon --regid=daemon --clear-groups ${line}`);
+  for (const node of [server, 1, 2, 3]) {
+    writeFileSync(join(nodes.shared, `condor.${node}`), settings(node));
+    const prepare = 'install -d -o condor /run/condor/{,log,spool,execute,lock,run}; touch -d "1 hour ago" /run/keyboard';
+    await on(node, `${prepare}; condor_master < /dev/null > /tmp/master.${node} 2>&1`);
+  }
+  for (let tries = 0; (await on(server, 'condor_status -af State')) !== 'Unclaimed\n'.repeat(3); tries++) {
+    if (tries === 60) {
+      const said = await on(1, 'tail /tmp/master.* /run/condor/log/*Log');
+      await nodes.end();
+      throw new Error(`HTCondor has not got three free nodes: ${said}`);
+    }
+    await delay(1000);
+  }
+  return {
+    directory: nodes.shared,
+    async run(jobs, steps) {
+      const job = [
+        'executable = /usr/bin/perl',
+        `arguments = job.pl ${steps} steps.$(Process)`,
+        'should_transfer_files = no',
+        'request_disk = 1',
+        'log = jobs.log',
+      ];
+      writeFileSync(join(nodes.shared, 'jobs.submit'), `${job.join('\n')}\nqueue ${jobs}\n`);
+      const said = await asUser('sh -c "condor_submit jobs.submit && condor_wait jobs.log"');
+      if (!said.includes('All jobs done')) throw new Error(`HTCondor has said: ${said}`);
+    },
+    // The person counts as there for `visits.stay` seconds after the key.
+    seat: async (node, isThere) => isThere && on(node, 'touch /run/keyboard'),
+    cpuTime: () => nodes.cpuTime(1) + nodes.cpuTime(2) + nodes.cpuTime(3),
+    end: nodes.end,
+  };
+}

@@ -1,0 +1,108 @@
+// A Debian 13 server that has never seen farm, in namespaces of this machine. Each one begins from the same root, which mmdebstrap makes once.
+import { execFile, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { cgroupsTop } from '../../src/agent/adoption/holding.ts';
+import { Cgroup } from '../../src/agent/criu/cgroup.ts';
+import { hostMirror, sourceLines } from '../../src/image/mirror.ts';
+import { documentedCommands } from './documented.ts';
+import { top } from './farm-under-test.ts';
+
+export interface FreshServer {
+  /** Its /srv, as this machine sees it. */
+  readonly srv: string;
+  /** Runs a script for sh -e as root, and returns its output. */
+  run(script: string): Promise<string>;
+  end(): Promise<void>;
+}
+
+/** The packages of docs/start.md, those that it takes for granted, those of a lab, and kmod for the image `minimal`. */
+function packages(): readonly string[] {
+  const page = documentedCommands(readFileSync(join(top, 'docs/start.md'), 'utf8'));
+  const named = page.flatMap(({ command }) => /^apt-get install (.*)/.exec(command)?.[1]?.split(' ') ?? []);
+  return [...named, 'nodejs', 'npm', 'git', 'systemd-sysv', 'udev', 'dbus', 'qemu-system-x86', 'ipxe-qemu', 'kmod'];
+}
+
+function freshRoot(): string {
+  const root = join(top, '.farm', 'fresh-debian');
+  if (existsSync(root)) return root;
+  const lists = ['/etc/apt/sources.list', ...readdirSync('/etc/apt/sources.list.d').map((name) => join('/etc/apt/sources.list.d', name))];
+  const mirror = hostMirror(
+    'debian',
+    lists.filter(existsSync).map((path) => readFileSync(path, 'utf8')),
+  );
+  const quick = ['--dpkgopt=force-unsafe-io', '--dpkgopt=path-exclude=/usr/share/doc/*', '--skip=cleanup/apt/lists'];
+  rmSync(`${root}.new`, { recursive: true, force: true });
+  const words = [
+    '--quiet',
+    '--variant=apt',
+    ...quick,
+    `--include=${packages().join()}`,
+    'trixie',
+    `${root}.new`,
+    ...sourceLines('debian', 'trixie', mirror, [], undefined),
+  ];
+  execFileSync('unshare', ['--mount', 'mmdebstrap', ...words], { stdio: ['ignore', 'inherit', 'inherit'] });
+  renameSync(`${root}.new`, root);
+  return root;
+}
+
+/** Arguments: the root, a directory for all that is written, npm's cache, and the first program. Names and certificates are this machine's. */
+const enter = /* sh */ `set -e
+root=$1 cache=$3
+cd "$2"
+shift 3
+mkdir upper scratch root
+mount -t overlay -o "lowerdir=$root,upperdir=upper,workdir=scratch" overlay root
+mkdir -p root/old root/root/.npm root/etc/ssl/certs
+cp --remove-destination /etc/resolv.conf /etc/hosts root/etc/
+[ ! -e /etc/ssl/certs/ca-certificates.crt ] || cp /etc/ssl/certs/ca-certificates.crt root/etc/ssl/certs/
+mount --bind srv root/srv
+mount --bind "$cache" root/root/.npm
+mount -t proc proc root/proc
+# A writable /sys would let systemd and udev work on this machine's devices.
+mount -t sysfs -o ro sysfs root/sys
+mount -t cgroup2 cgroup2 root/sys/fs/cgroup
+mount --bind -o ro root/proc/sys root/proc/sys
+mount -t tmpfs -o mode=755 tmpfs root/dev
+mkdir root/dev/net root/dev/pts
+cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty /dev/fd /dev/stdin /dev/stdout /dev/stderr root/dev/
+cp -a /dev/net/tun root/dev/net/
+mount -t devpts -o newinstance,ptmxmode=0666 devpts root/dev/pts
+ln -s pts/ptmx root/dev/ptmx
+cd root
+pivot_root . old
+umount -l /old
+echo
+exec "$@"`;
+
+/** With `systemd` that is the server's first program, and the server has a network of its own with nothing in it; otherwise it has this machine's. */
+export async function startFreshServer({ systemd = false } = {}): Promise<FreshServer> {
+  const root = freshRoot();
+  const scratch = mkdtempSync(join(top, '.farm', 'server-'));
+  const [srv, cache] = [join(scratch, 'srv'), join(homedir(), '.npm')];
+  const group = new Cgroup(join(cgroupsTop(), `farm-fresh-${process.pid}`));
+  for (const path of [srv, cache, group.path]) mkdirSync(path, { recursive: true });
+  const spaces = ['--mount', '--pid', '--uts', '--ipc', '--cgroup', ...(systemd ? ['--net'] : [])];
+  const { NODE_EXTRA_CA_CERTS, npm_config_registry } = process.env;
+  const env = { PATH: '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', HOME: '/root', container: 'farm-test', NODE_EXTRA_CA_CERTS, npm_config_registry };
+  const first = ['sh', '-c', enter, 'sh', root, scratch, cache, ...(systemd ? ['/sbin/init'] : ['sh', '-c', 'sleep infinity & wait'])];
+  const inGroup = ['-c', /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"', group.path];
+  const keeper = spawn('sh', [...inGroup, 'unshare', ...spaces, '--fork', '--kill-child', ...first], { env, stdio: ['ignore', 'pipe', 'inherit'] });
+  const ended = once(keeper, 'exit');
+  await Promise.race([once(keeper.stdout, 'data'), ended.then(() => Promise.reject(new Error('the fresh Debian has not started')))]);
+  const pid = readFileSync(`/proc/${keeper.pid}/task/${keeper.pid}/children`, 'utf8').trim();
+  return {
+    srv,
+    run: async (script) => (await promisify(execFile)('nsenter', [...spaces, '--target', pid, 'sh', '-ec', `cd /srv; ${script}`], { env })).stdout.trim(),
+    async end() {
+      await group.kill();
+      await ended;
+      execFileSync('find', [group.path, '-depth', '-type', 'd', '-delete']);
+      rmSync(scratch, { recursive: true });
+    },
+  };
+}
