@@ -57,7 +57,16 @@ export async function run(command: string, args: readonly string[], options: Run
     child.on('error', (error) => {
       if (options.signal?.aborted === true) return reject(options.signal.reason); // the signal's reason says more than Node's AbortError
       const missing = systemCode(error) === 'ENOENT';
-      reject(missing ? new FarmError('program.missing', `${command} is not installed`, `apt-get install ${packages.get(command) ?? `the package that has ${command}`}`, error) : error);
+      reject(
+        missing
+          ? new FarmError(
+              'program.missing',
+              `${command} is not installed`,
+              `apt-get install ${packages.get(command) ?? `the package that has ${command}`}`,
+              error,
+            )
+          : error,
+      );
     });
     child.on('close', (code, signal) => resolve(signal === null ? String(code) : signal));
   });

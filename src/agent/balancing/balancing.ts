@@ -134,7 +134,12 @@ export function startMoves(options: MovesOptions): Moves {
   function giveWay(): void {
     const isSeated = options.isSeated?.() ?? false;
     const staying = [...jobs.values()].filter(({ job, goingTo, checkpoint }) => job.spec.home !== self && goingTo === undefined && !checkpoint.isBusy);
-    if (isSeated || wasSeated) for (const { job } of staying) job.giveWay(isSeated);
+    if (isSeated || wasSeated) {
+      const { leaving, arriving } = (plain ?? driver).underWay();
+      const isCriuAtWork = leaving.length + arriving.length > 0 || [...jobs.values()].some(({ checkpoint }) => checkpoint.isBusy);
+      engine.giveWay?.(isSeated && staying.length > 0 && !isCriuAtWork);
+      for (const { job } of staying) job.giveWay(isSeated);
+    }
     wasSeated = isSeated;
   }
 

@@ -6,7 +6,7 @@ import { mkdir, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError, systemCode } from '../../base/errors.ts';
-import { equal, setPrecedence } from '../machine/precedence.ts';
+import { equal, setPrecedence, setWeight } from '../machine/precedence.ts';
 import { parseCpuTime } from '../machine/proc.ts';
 import { type Share, shareOf } from '../machine/share.ts';
 import { parseProcessStat, textNow } from './processes.ts';
@@ -125,9 +125,10 @@ export class Cgroup {
     await this.write('cgroup.freeze', '0');
   }
 
-  /** Sets the nice value of the sessions that the processes are in, -20 to 19 (machine/precedence.ts). */
+  /** Sets the nice value of the cgroup, and of the sessions that its processes are in, -20 to 19 (machine/precedence.ts). */
   precede(nice: number): void {
     setPrecedence(this.pidsIfThere(), nice);
+    setWeight(this.path, nice);
   }
 
   /** Sends SIGKILL to all processes, frozen or not; settles when they are gone. */

@@ -5,6 +5,7 @@ import { FarmError, sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { run } from '../../base/processes.ts';
 import type { JobEngine, RootOf, RunningJob } from '../job/types.ts';
+import { equal, last, setWeight, weighBelow } from '../machine/precedence.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import type { Obstacle } from '../messages/jobs.ts';
 import { Arrival } from './arriving-job.ts';
@@ -100,6 +101,10 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
       await arrival.restoreFrom(directory);
       return arrival.run();
     },
+    giveWay(isOn) {
+      if (isOn) weighBelow(places.cgroups);
+      setWeight(places.cgroups, isOn ? last : equal);
+    },
     takeOver: () => takeOverJobs(places, build, options.log),
   };
 }
@@ -120,4 +125,5 @@ async function prepare({ jobs, cgroups, devices: at }: Places): Promise<void> {
   await mkdir(join(cgroups, holders), { recursive: true }).catch((error: unknown) => {
     throw new FarmError('job.cgroup', `${cgroups} cannot be made: ${sentence(error)}`, 'mount cgroup2 at /sys/fs/cgroup', error);
   });
+  setWeight(cgroups, equal); // the previous agent may have ended while its jobs gave way
 }

@@ -113,6 +113,8 @@ export interface JobEngine {
   receive(spec: JobSpec): Promise<ArrivingJob>;
   /** Restores a job from a directory that `checkpoint` filled; it begins to run. */
   restart(spec: JobSpec, directory: string): Promise<RunningJob>;
+  /** Lets all other programs of the node go before all jobs together, or ends that. Absent in an engine whose jobs are not together. */
+  giveWay?(isOn: boolean): void;
 }
 
 /** Returns the path of the files of `home` on this node, to be a job's root: `/` for this node itself. Mounts them if necessary. */

@@ -1,8 +1,10 @@
 // Decides whose processes get the processor first on a crowded node, by the nice values of sessions.
 // Where the kernel has autogroups (sched(7)), all sessions that want the processor are equal, whatever runs in them. A nice value counts within a session
 // only, but a session has one of its own. Each job is a session, and the agent is another.
+// As soon as systemd weighs cgroups, which it does for the first login at a desktop, sessions count for nothing and the weights of cgroups decide.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { getPriority } from 'node:os';
+import { join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
 
 /** Nice value that a session begins with. */
@@ -39,6 +41,25 @@ export function setPrecedence(pids: readonly number[], nice: number): void {
     } catch {
       // the process runs at the same priority as all others
     }
+  }
+}
+
+/** Gives a cgroup the weight of a nice value among its neighbours, if the kernel weighs these. */
+export function setWeight(cgroup: string, nice: number): void {
+  writeIfWeighed(join(cgroup, 'cpu.weight.nice'), String(nice));
+}
+
+/** Lets the kernel weigh the cgroups below this one, if it weighs this one. */
+export function weighBelow(cgroup: string): void {
+  writeIfWeighed(join(cgroup, 'cgroup.subtree_control'), '+cpu');
+}
+
+function writeIfWeighed(path: string, text: string): void {
+  try {
+    writeFileSync(path, text, { flag: 'r+' });
+  } catch (error) {
+    // The controller is off, or the cgroup has gone with its job. EINVAL: a process below runs in real time, and the kernel weighs none of them then.
+    if (!['ENOENT', 'ENODEV', 'EINVAL'].includes(systemCode(error) ?? '')) throw error;
   }
 }
 
