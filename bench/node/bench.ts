@@ -1,0 +1,72 @@
+// Times commands on the first of three emulated nodes, and a stand-in for the pointer on the third.
+import { setInFarm } from '../../test/support/native-queue.ts';
+import { together } from '../../test/support/saved-nodes.ts';
+import { startThreeNodes, type ThreeNodes } from '../../test/support/three-nodes.ts';
+
+const files = {
+  '/usr/local/bin/timed': /* bash */ `#!/bin/bash
+TIMEFORMAT=%R
+for ((round = 0; round <= $1; round++)); do time eval "$2" < /dev/null > /dev/null 2>&1 || echo "failed: $2"; done 2>&1`,
+  /** Wakes every 10 ms, works for a moment as a desktop does to draw, and prints the longest time between two of these, in milliseconds. */
+  '/usr/local/bin/pointer': /* perl */ String.raw`#!/usr/bin/perl
+sub now { my $time = pack("q2"); syscall(228, 1, $time); my ($s, $ns) = unpack("q2", $time); $s * 1e3 + $ns / 1e6 }
+my ($last, $longest) = (now(), 0);
+my $end = $last + 1000 * $ARGV[0];
+while ($last < $end) {
+  select undef, undef, undef, 0.01;
+  my $sum = 0;
+  $sum += $_ for 1 .. 20_000;
+  my $now = now();
+  $longest = $now - $last if $now - $last > $longest;
+  $last = $now;
+}
+printf "%d\n", $longest;`,
+  /** Computes, and has a socket that keeps it from moving. */
+  '/usr/local/bin/stuck': /* perl */ `#!/usr/bin/perl
+socket(my $socket, 2, 2, 0) or die $!;
+bind($socket, pack("SnN x8", 2, 0, 0)) or die $!;
+1 while 1;`,
+};
+
+const tools = ['mosctl status', 'mosctl nostay', 'why $JOB', 'migrate $JOB home', 'mps'];
+const others = ['ps a', 'mosrun true', 'mosrun -b true', 'runon n2 true'];
+
+export async function bench({ rounds, seconds }: { readonly rounds: number; readonly seconds: number }): Promise<void> {
+  const three = await startThreeNodes('node-bench', { files: () => files, ...together });
+  try {
+    await commands(three, rounds);
+    await pointer(three, seconds);
+  } finally {
+    await three.end();
+  }
+}
+
+async function commands({ on }: ThreeNodes, rounds: number): Promise<void> {
+  await on('n1', 'mosrun -h sleep 3600 & export JOB=$!; until [ -e /hpc/jobs/$JOB ]; do sleep 1; done');
+  /** Returns the median, without the first run, which reads the programs from the server. */
+  const timed = async (line: string): Promise<string> => {
+    const said = await on('n1', `timed ${rounds} '${line}'`, 300);
+    if (said.includes('failed')) throw new Error(said);
+    const times = said.split('\n').slice(1).map(Number);
+    return (times.sort((one, other) => one - other)[Math.floor(rounds / 2)] ?? Number.NaN).toFixed(2);
+  };
+  console.log('| command | s | by Node.js, s |\n|---|---:|---:|');
+  for (const line of tools) console.log(`| \`${line}\` | ${await timed(line)} | ${await timed(`FARM_HPC=/hpc ${line}`)} |`);
+  for (const line of others) console.log(`| \`${line}\` | ${await timed(line)} | |`);
+}
+
+async function pointer({ on, directory }: ThreeNodes, seconds: number): Promise<void> {
+  setInFarm(directory, ['profiles', 'default', 'openmosix'], { people_first: true });
+  await on('n3', 'until grep -q ^PEOPLEFIRST /etc/openmosix/openmosix.config; do sleep 1; done; systemctl restart farm-agent');
+  await on('n3', 'until [ -e /run/farm-agent/deputies/agent ] && mosctl isup n1 > /dev/null; do sleep 1; done', 300);
+  // A weight makes systemd switch the controller on, as the first login at a desktop does.
+  await on('n3', 'systemd-run -q -p CPUWeight=100 --slice=user.slice sleep 3600');
+  const longest = (): Promise<string> => on('n3', `systemd-run -q --scope --slice=user.slice pointer ${seconds}`, 300);
+  console.log('\n| | longest pause of the pointer, ms |\n|---|---:|');
+  console.log(`| no guests | ${await longest()} |`);
+  await on('n1', 'until mosctl isup n3 > /dev/null; do sleep 1; done; for n in 1 2 3 4; do runon n3 stuck < /dev/null & done');
+  await on('n3', 'until [ "$(pgrep -cx stuck)" = 4 ]; do sleep 2; done; sleep 3', 300);
+  console.log(`| four guests, nobody has sat down | ${await longest()} |`);
+  await on('n3', 'mkdir -p /run/user/1000; until [ "$(cat /sys/fs/cgroup/farm-jobs/cpu.weight.nice)" = 19 ]; do sleep 1; done', 300);
+  console.log(`| four guests, somebody has sat down | ${await longest()} |`);
+}

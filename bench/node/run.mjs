@@ -1,0 +1,15 @@
+// npm run bench:node: what somebody at an emulated node waits for: the tools, the start of a job, and the pointer while guests compute. Needs root.
+// --smoke: one round of each. --batch-boot: in place of these, what `batch: slurm` adds to a boot.
+import { bootPackages, ready } from '../../scripts/ready.mjs';
+import { isSmoke, within } from '../smoke.mjs';
+
+ready(bootPackages);
+// esbuild may have been installed just now.
+const { bundle } = await import('../bundle.mjs');
+if (process.argv.includes('--batch-boot')) {
+  const { bench } = /** @type {typeof import('./batch-boot.ts')} */ (await import(await bundle('node/batch-boot')));
+  await within(2400, 'the lab', bench(4));
+} else {
+  const { bench } = /** @type {typeof import('./bench.ts')} */ (await import(await bundle('node/bench')));
+  await within(1200, 'the lab', bench(isSmoke ? { rounds: 1, seconds: 1 } : { rounds: 9, seconds: 20 }));
+}
