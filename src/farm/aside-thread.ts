@@ -4,10 +4,10 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { FarmError } from '../base/errors.ts';
 import type { imageFaults } from './images/image-faults.ts';
 import type { makeHomes } from './people/make-homes.ts';
-import type { readFarm } from './published/reading.ts';
+import type { readPackedFarm } from './published/reading.ts';
 
 export interface AsideTasks {
-  readonly readFarm: typeof readFarm;
+  readonly readPackedFarm: typeof readPackedFarm;
   readonly imageFaults: typeof imageFaults;
   readonly makeHomes: typeof makeHomes;
   readonly replaceFile: (file: { readonly path: string; readonly text: string }) => void;
@@ -16,8 +16,8 @@ export interface AsideTasks {
 /** Loads only the files of the task that is wanted. */
 async function taskOf(name: keyof AsideTasks): Promise<AsideTasks[keyof AsideTasks]> {
   switch (name) {
-    case 'readFarm':
-      return (await import('./published/reading.ts')).readFarm;
+    case 'readPackedFarm':
+      return (await import('./published/reading.ts')).readPackedFarm;
     case 'imageFaults':
       return (await import('./images/image-faults.ts')).imageFaults;
     case 'makeHomes':

@@ -8,7 +8,7 @@ import { FarmError, sentence } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import { Relay } from '../rpc/process-relay.ts';
-import type { Answer, FromProcess, Question, Served, ToProcess } from './nfs-messages.ts';
+import type { Answer, FromProcess, PackedServed, Question, Served, ToProcess } from './nfs-messages.ts';
 import type { LiveFarm, Published } from './published/live.ts';
 
 /** Pause before a process that has ended is started again, in milliseconds: a process that cannot start must not keep a core busy. */
@@ -131,7 +131,7 @@ export class NfsMember {
     this.tell({ kind: 'release', address, why });
   }
 
-  publish(served: Uint8Array): void {
+  publish(served: PackedServed): void {
     this.tell({ kind: 'published', served });
   }
 
@@ -162,6 +162,6 @@ export class NfsMember {
   }
 }
 
-export function servedOf({ farm, overlay, openmosixMap }: Published): Served {
+function servedOf({ farm, overlay, openmosixMap }: Published): Served {
   return { farm, overlay, openmosixMap };
 }

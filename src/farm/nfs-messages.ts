@@ -1,12 +1,19 @@
 // The messages between `farm serve` and its NFS processes. NFS calls themselves go over other sockets.
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Fields, Level } from '../base/log.ts';
+import type { PackedList } from '../base/packed-list.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import type { Mapping } from '../rpc/portmap/mappings.ts';
 import type { Published } from './published/live.ts';
 
 /** The part of the published farm that can be sent. The process computes the rest. */
 export type Served = Pick<Published, 'farm' | 'overlay' | 'openmosixMap'>;
+
+/** A `Served`, packed once for all processes: its overlay, and the rest. */
+export interface PackedServed {
+  readonly overlay: PackedList;
+  readonly rest: Uint8Array;
+}
 
 export type Question =
   /** Removes all files that this node has written. */
@@ -32,8 +39,7 @@ export type ToProcess =
       readonly key: Uint8Array;
       readonly served: Served;
     }
-  /** A changed farm: its `Served`, serialized once for all processes. */
-  | { readonly kind: 'published'; readonly served: Uint8Array }
+  | { readonly kind: 'published'; readonly served: PackedServed }
   /** A client's connection. The socket is sent with the message. */
   | { readonly kind: 'connection' }
   /** A question. The answer has the same number. */

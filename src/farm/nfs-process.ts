@@ -4,6 +4,8 @@ import { deserialize } from 'node:v8';
 import { systemClock } from '../base/clock.ts';
 import { sentence } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
+import { unpackingList } from '../base/packed-list.ts';
+import { inTurns } from '../base/steps.ts';
 import { DoneCalls } from '../nfs/done-calls.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import { claimedOwner, mountedPath } from '../nfs/routing.ts';
@@ -17,7 +19,7 @@ import { nfsDoneCalls } from './config/directory.ts';
 import { indexFarm } from './config/registry.ts';
 import { firstSharedOwner } from './config/shared.ts';
 import { Images } from './images/images.ts';
-import type { Answer, FromProcess, Question, Served, ToProcess } from './nfs-messages.ts';
+import type { Answer, FromProcess, PackedServed, Question, Served, ToProcess } from './nfs-messages.ts';
 import type { FollowedFarm, Published } from './published/live.ts';
 import { handleKey } from './published/values.ts';
 import { openFarmLocks } from './roots/locks.ts';
@@ -109,7 +111,8 @@ async function answerTo(question: Question, { views, locks, lockServers }: Runni
   return { sockets: server.sockets, mappings: server.mappings };
 }
 
-async function republish(now: Running, served: Served): Promise<Running> {
+async function republish(now: Running, { overlay, rest }: PackedServed): Promise<Running> {
+  const served: Served = { ...deserialize(rest), overlay: await inTurns(unpackingList(overlay)) };
   await now.images.prepareOverlay(served.overlay);
   now.farm.publish(served);
   return now;
@@ -126,7 +129,7 @@ async function take(message: ToProcess, socket: unknown): Promise<void> {
   }
   if (message.kind === 'published') {
     // Later messages wait for the new farm: a connection may come from a node that only this farm has.
-    running = running?.then((now) => republish(now, deserialize(message.served)));
+    running = running?.then((now) => republish(now, message.served));
     await running;
     return;
   }

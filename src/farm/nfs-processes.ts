@@ -14,7 +14,7 @@ import type { Peer } from '../rpc/program.ts';
 import { bindError, listen, serveDatagrams } from '../rpc/server.ts';
 import { nfsRelay } from './config/directory.ts';
 import { nfsProcessesMax } from './config/farm.ts';
-import { type MountObserver, NfsMember, servedOf } from './nfs-member.ts';
+import { type MountObserver, NfsMember } from './nfs-member.ts';
 import type { LiveFarm } from './published/live.ts';
 import { holdJournals } from './roots/held-moment.ts';
 import { finishWiping, privateTrees } from './roots/private-directories.ts';
@@ -40,9 +40,9 @@ export class NfsProcesses {
     const { live, count, observe, log } = options;
     const relays = Array.from({ length: count }, (_, index) => nfsRelay(live.directory, index));
     this.members = relays.map((_, index) => new NfsMember(index, relays, live, observe, log));
-    live.onPublish((published) => {
-      const served = serialize(servedOf(published));
-      for (const member of this.members) member.publish(served);
+    live.onPublish(({ farm, openmosixMap }) => {
+      const packed = { rest: serialize({ farm, openmosixMap }), overlay: live.packedOverlay() };
+      for (const member of this.members) member.publish(packed);
     });
   }
 

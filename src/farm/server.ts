@@ -16,7 +16,7 @@ import { openProber } from '../dhcp/leases/prober.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { askAgent } from './agent-call.ts';
-import { aside } from './aside.ts';
+import { readAside } from './aside.ts';
 import { bootFiles } from './boot-files.ts';
 import { type CardWatch, watchCards } from './card-watch.ts';
 import { controlSocket, stateDirectory } from './config/directory.ts';
@@ -109,7 +109,7 @@ class FarmServer implements Service {
     const { directory, log, clock } = options;
     this.options = options;
     this.services = [control];
-    this.live = new LiveFarm({ ...options, readAgain: (order) => aside('readFarm', order) });
+    this.live = new LiveFarm({ ...options, readAgain: readAside });
     const { live } = this;
     this.images = new Images(directory, live.published.overlay);
     live.onPublish(({ overlay }) => this.images.replaceOverlay(overlay));

@@ -3,6 +3,7 @@ import { type FSWatcher, lstatSync, mkdirSync, realpathSync, watch } from 'node:
 import { basename, dirname, join } from 'node:path';
 import { FarmError, sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import { type PackedList, packList } from '../../base/packed-list.ts';
 import type { OverlaySource } from '../../overlay/render.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import { configFile, overlayDirectory } from '../config/directory.ts';
@@ -46,6 +47,8 @@ export class LiveFarm {
   readonly key: Buffer;
   private readonly options: LiveFarmOptions;
   private current: Published;
+  /** The rendered files of the published farm, if they came packed. */
+  private packed: PackedList | undefined;
   private overlayFaults: FarmOverlay['faults'] = [];
   /** The last good version of each overlay file, by its path. */
   private goodSources: ReadonlyMap<string, OverlaySource> = new Map();
@@ -68,6 +71,11 @@ export class LiveFarm {
   /** The last farm that was right. */
   get published(): Published {
     return this.current;
+  }
+
+  /** Returns the overlay of the published farm for another process. */
+  packedOverlay(): PackedList {
+    return this.packed === undefined ? packList(this.current.overlay) : [...this.packed, ...packList(this.options.programFiles)];
   }
 
   /** The files of the overlays that cannot be used, or not for all nodes. */
@@ -100,7 +108,7 @@ export class LiveFarm {
   }
 
   /** Logs the doubts and new faults of a reading, and returns the farm to publish. */
-  private take({ farm, accountWarnings, files, map, faults, good }: FarmReading): Published {
+  private take({ farm, accountWarnings, files, map, faults, good, packed }: FarmReading): Published {
     const { programFiles, log } = this.options;
     for (const warning of accountWarnings) log('warn', 'users.doubtful', { warning });
     for (const { says, remedy } of doubtsOf(farm)) log('warn', 'config.doubtful', { warning: says, hint: remedy });
@@ -110,6 +118,7 @@ export class LiveFarm {
     for (const { file, error, hint, kept, cause } of faults) if (!known.has(cause.message)) log('error', 'config.rejected', { file, error, hint, kept });
     this.overlayFaults = faults;
     this.goodSources = good;
+    this.packed = packed;
     return { farm, overlay: [...files, ...programFiles], openmosixMap: map.text, ...indexFarm(farm) };
   }
 

@@ -1,4 +1,5 @@
 // Reads everything that a farm is made of. Question and answer are plain values, so that another thread can do it.
+import { type PackedList, packList } from '../../base/packed-list.ts';
 import type { OverlaySource } from '../../overlay/render.ts';
 import { loadFarm } from '../config/config.ts';
 import type { Farm } from '../config/farm.ts';
@@ -20,6 +21,8 @@ export interface ReadingOrder {
 export interface FarmReading extends FarmOverlay {
   readonly farm: Farm;
   readonly accountWarnings: readonly string[];
+  /** `files` as they came from another thread; absent if this one has rendered them. */
+  readonly packed?: PackedList;
 }
 
 /** Throws `FarmError` if anything but a file of the overlays is wrong. */
@@ -32,4 +35,10 @@ export function readFarm({ directory, builtinOverlay, accounts, key, before }: R
   keys.save();
   const faults = overlay.faults.map(({ cause: { code, message }, ...fault }) => ({ ...fault, cause: { code, message } }));
   return { ...overlay, faults, farm, accountWarnings: found?.warnings ?? [] };
+}
+
+/** Reads the farm for another thread. A farm of 1,000 nodes has 5,000 files, which that thread must not unpack in one go. */
+export function readPackedFarm(order: ReadingOrder): Omit<FarmReading, 'files'> & { readonly packed: PackedList } {
+  const { files, ...rest } = readFarm(order);
+  return { ...rest, packed: packList(files) };
 }
