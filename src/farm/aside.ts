@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { deserialize, serialize } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import { FarmError } from '../base/errors.ts';
-import { unpackingList } from '../base/packed-list.ts';
 import { inTurns } from '../base/steps.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import type { AsideOutcome, AsideTasks } from './aside-thread.ts';
+import { unpackingList } from './published/packed-list.ts';
 import type { FarmReading, ReadingOrder } from './published/reading.ts';
 
 /** Runs the task of this name, and throws what it throws. Values travel by `serialize`, which keeps a Buffer a Buffer. */

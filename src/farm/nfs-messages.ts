@@ -1,10 +1,10 @@
 // The messages between `farm serve` and its NFS processes. NFS calls themselves go over other sockets.
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Fields, Level } from '../base/log.ts';
-import type { PackedList } from '../base/packed-list.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import type { Mapping } from '../rpc/portmap/mappings.ts';
 import type { Published } from './published/live.ts';
+import type { PackedList } from './published/packed-list.ts';
 
 /** The part of the published farm that can be sent. The process computes the rest. */
 export type Served = Pick<Published, 'farm' | 'overlay' | 'openmosixMap'>;

@@ -3,7 +3,6 @@ import { type FSWatcher, lstatSync, mkdirSync, realpathSync, watch } from 'node:
 import { basename, dirname, join } from 'node:path';
 import { FarmError, sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import { type PackedList, packList } from '../../base/packed-list.ts';
 import type { OverlaySource } from '../../overlay/render.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import { configFile, overlayDirectory } from '../config/directory.ts';
@@ -14,6 +13,7 @@ import { accountFiles, accountsDirectory } from '../config/server-account-files.
 import { readKey } from '../edit/key-file.ts';
 import { type FarmOverlay, type OverlayFault, ownerFaults } from './farm-overlay.ts';
 import { OneAtATime } from './one-at-a-time.ts';
+import { type PackedList, packList } from './packed-list.ts';
 import { type FarmReading, type ReadingOrder, readFarm } from './reading.ts';
 
 /** A farm with everything that is derived from farm.yaml and the templates. All parts belong to the same texts. */

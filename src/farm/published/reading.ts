@@ -1,5 +1,5 @@
 // Reads everything that a farm is made of. Question and answer are plain values, so that another thread can do it.
-import { type PackedList, packList } from '../../base/packed-list.ts';
+
 import type { OverlaySource } from '../../overlay/render.ts';
 import { loadFarm } from '../config/config.ts';
 import type { Farm } from '../config/farm.ts';
@@ -7,6 +7,7 @@ import { readServerAccounts } from '../config/server-account-files.ts';
 import { withServerAccounts } from '../config/server-accounts.ts';
 import { type FarmOverlay, renderFarmOverlay } from './farm-overlay.ts';
 import { hostKeys } from './host-keys.ts';
+import { type PackedList, packList } from './packed-list.ts';
 
 export interface ReadingOrder {
   readonly directory: string;

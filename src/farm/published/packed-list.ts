@@ -1,6 +1,6 @@
 // Packs a long list for another thread or process in pieces, so that the receiver can unpack it between the answers to its clients.
 import { deserialize, serialize } from 'node:v8';
-import type { Steps } from './steps.ts';
+import type { Steps } from '../../base/steps.ts';
 
 /** The pieces of a list. Two packed lists are joined by joining their pieces. */
 export type PackedList = readonly Uint8Array[];
