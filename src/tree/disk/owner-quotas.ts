@@ -10,12 +10,12 @@ import { bytesOf, countUsage } from './owner-usage.ts';
 /** Returns the bytes that each owner may have, by uid. Other owners have no limit. */
 export type OwnerLimits = () => ReadonlyMap<number, number>;
 
-/** Age at which all files are counted again, in milliseconds: when somebody writes, and when somebody is refused. */
-const countAge = { writing: 3_600_000, refused: 10_000 };
+/** Age at which all files are counted again, in milliseconds: when somebody writes, when somebody is refused, and after a count that failed. */
+const countAge = { writing: 3_600_000, refused: 10_000, failed: 60_000 };
 /** Factor by which the pause after a count is at least longer than that count, so that a large tree is not read all the time. */
 const pauseFactor = 10;
 
-type Counted = Pick<BigIntStats, 'uid' | 'blocks'>;
+type Counted = Pick<BigIntStats, 'uid' | 'blocks' | 'isDirectory'>;
 
 export interface OwnerQuotasOptions {
   readonly directory: string;
@@ -29,7 +29,7 @@ export class OwnerQuotas {
   private used = new Map<number, number>();
   /** Changes since the running count began; undefined if none runs. */
   private meanwhile: Map<number, number> | undefined;
-  private last = { endedAt: Number.NEGATIVE_INFINITY, took: 0 };
+  private last = { endedAt: Number.NEGATIVE_INFINITY, took: 0, hasFailed: false };
   /** Owners who were refused and have not been below half of their quota since. The log has named them. */
   private readonly told = new Set<number>();
   private readonly closing = new AbortController();
@@ -69,9 +69,10 @@ export class OwnerQuotas {
   }
 
   /** Counts an object that was made, or takes one off that is gone. */
-  add({ uid, blocks }: Counted, sign: 1 | -1): void {
+  add(stat: Counted, sign: 1 | -1): void {
     if (!this.isOn()) return;
-    for (const sums of [this.used, this.meanwhile]) sums?.set(Number(uid), (sums.get(Number(uid)) ?? 0) + sign * bytesOf(blocks));
+    const [uid, bytes] = [Number(stat.uid), sign * bytesOf(stat.blocks, stat.isDirectory())];
+    for (const sums of [this.used, this.meanwhile]) sums?.set(uid, (sums.get(uid) ?? 0) + bytes);
   }
 
   close(): Promise<void> {
@@ -88,7 +89,7 @@ export class OwnerQuotas {
   }
 
   private countIfOlder(age: number): void {
-    const pause = Math.max(age, pauseFactor * this.last.took);
+    const pause = Math.max(this.last.hasFailed ? Math.min(age, countAge.failed) : age, pauseFactor * this.last.took);
     if (this.meanwhile === undefined && Math.abs(this.options.clock.now() - this.last.endedAt) >= pause) this.counted = this.count();
   }
 
@@ -97,16 +98,18 @@ export class OwnerQuotas {
     const began = clock.now();
     const meanwhile = new Map<number, number>();
     this.meanwhile = meanwhile;
+    let hasFailed = true;
     try {
       const used = await countUsage(directory, this.closing.signal);
-      // A change that find has seen as well counts twice, until the refusal that it causes leads to the next count.
-      for (const [uid, bytes] of meanwhile) used.set(uid, (used.get(uid) ?? 0) + bytes);
+      // find may have seen a change or not, so the sums are made too large rather than too small: a refusal leads to the next count.
+      for (const [uid, bytes] of meanwhile) used.set(uid, (used.get(uid) ?? 0) + Math.max(0, bytes));
       this.used = used;
+      hasFailed = false;
       for (const uid of this.told) if ((used.get(uid) ?? 0) < (limits().get(uid) ?? 0) / 2) this.told.delete(uid);
     } catch (error) {
       if (!this.closing.signal.aborted) log?.('error', 'quota.uncounted', { directory, error: sentence(error) });
     }
     this.meanwhile = undefined;
-    this.last = { endedAt: clock.now(), took: clock.now() - began };
+    this.last = { endedAt: clock.now(), took: clock.now() - began, hasFailed };
   }
 }

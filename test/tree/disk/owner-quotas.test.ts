@@ -82,6 +82,16 @@ test('a refusal leads to a count, which finds what was removed on the server', a
   expect(outcome(() => create('a'))).toBe('done');
 });
 
+test('a file that is removed during a count makes room once', async () => {
+  for (const name of ['a', 'b']) writeFileSync(join(directory, name), Buffer.alloc(80 * KiB, 1));
+  await open(100 * KiB);
+  now += 10_000;
+  expect(outcome(() => create('c'))).toBe('DQUOT');
+  tree.remove(tree.root, 'a');
+  await tree.limits.quotas?.counted;
+  expect(outcome(() => fill('b', 40 * KiB, 80 * KiB))).toBe('DQUOT');
+});
+
 test('a quota that is set while the tree is open counts what was written without one', async () => {
   await open(undefined);
   create('a');
