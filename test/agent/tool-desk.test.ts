@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { openDesk, quickTools } from '../../src/agent/tools/desk.ts';
+import { hpcJob } from '../support/hpc-cluster.ts';
 import { type ToolWorld, toolWorld } from '../support/hpc-tools.ts';
 
 const script = readFileSync(new URL('../../templates/root/usr/lib/farm/start', import.meta.url), 'utf8');
@@ -80,6 +81,20 @@ test('Node.js runs the other tools, those for another /hpc, and all where the ag
   );
   writeFileSync(join(place, 'tools/agent'), `${process.pid} 123456789012\n`);
   expect((await start('mosctl whois').ended).out).toMatch(/^node .*farm-tools.mjs mosctl whois\n$/);
+});
+
+test('Node.js takes over from a user who has many tools waiting, and for a very long list of processes', async () => {
+  Object.assign(world.cluster, { jobs: () => [hpcJob(77, { uid: process.getuid?.() ?? 0, asked: 'moving' })], send() {} });
+  const waiting = Array.from({ length: 9 }, () => start('exec migrate 77 2'));
+  expect((await Promise.race(waiting.map(({ ended }) => ended))).out).toMatch(/^node .*farm-tools.mjs migrate 77 2\n$/);
+  for (const { child } of waiting) child.kill();
+  writeFileSync(join(place, 'ps'), '#!/bin/sh\nseq 300000\n', { mode: 0o755 });
+  expect((await start('mps').ended).out).toMatch(/^node .*farm-tools.mjs mps\n$/);
+});
+
+test('a directory with directories in it is put aside, and not walked', async () => {
+  await start('mkdir -p deep/er; touch deep/er/file; mv deep tools/1').ended;
+  await expect.poll(() => readdirSync(join(place, 'tools'), { recursive: true }).sort().join()).toMatch(/^1\.[^,]+,[^,]+\/er,[^,]+\/er\/file,agent$/);
 });
 
 test('files that no tool has written are removed, and nothing is run', async () => {

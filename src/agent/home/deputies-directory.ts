@@ -1,8 +1,24 @@
 // Watches the directory in which each mosrun process, called a deputy, makes one of its own, named by its pid.
 // The file `agent` there tells mosrun which agent takes the deputies.
-import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, watch, writeFileSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import {
+  chmodSync,
+  closeSync,
+  constants,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  unlinkSync,
+  watch,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
-import { sentence } from '../../base/errors.ts';
+import { sentence, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { statOf } from '../criu/processes.ts';
 
@@ -21,6 +37,30 @@ export interface DeputiesDirectoryOptions {
 export function makeDeputiesDirectory(directory: string): void {
   mkdirSync(directory, { recursive: true, mode: 0o755 });
   chmodSync(directory, 0o1733); // every user makes a directory of his own in it, and cannot list those of others
+}
+
+/**
+ * Removes an entry of such a directory, with the files in it. Its owner may put a symlink in the place of any directory meanwhile, so root walks no tree
+ * there: an entry with directories in it only gets a name that is no pid.
+ */
+export function removeEntry(path: string): void {
+  try {
+    if (!lstatSync(path).isDirectory()) {
+      unlinkSync(path);
+      return;
+    }
+    const fd = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
+    try {
+      for (const name of readdirSync(`/proc/self/fd/${fd}`)) unlinkSync(`/proc/self/fd/${fd}/${name}`);
+    } finally {
+      closeSync(fd);
+    }
+    rmdirSync(path);
+  } catch (error) {
+    if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return;
+    if (systemCode(error) === undefined) throw error;
+    renameSync(path, `${path}.${randomUUID()}`);
+  }
 }
 
 /** Calls `found` at once for all deputies that are there, and later for new ones. Returns a function that ends the watching. */

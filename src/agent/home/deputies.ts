@@ -1,6 +1,6 @@
 // Takes in the deputies of this node, which are mosrun processes that wait for jobs, and gets these jobs to run.
 // A job is started somewhere (beginning.ts), connected again after a change of agents (inherited.ts), or restored from a checkpoint.
-import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError, sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
@@ -15,7 +15,7 @@ import { type Adoptees, expectAdoptees } from './adoptees.ts';
 import { type AwaitedOptions, awaitJobs, type HomeJobs } from './awaited.ts';
 import { beginSomewhere } from './beginning.ts';
 import type { Caller } from './caller.ts';
-import { makeDeputiesDirectory, watchDeputies } from './deputies-directory.ts';
+import { makeDeputiesDirectory, removeEntry, watchDeputies } from './deputies-directory.ts';
 import { callerOf, type Deputy, lostStatus, openDeputy } from './deputy.ts';
 import { drainedByDeputy, isShortage } from './deputy-files.ts';
 import { hostGuests } from './guests.ts';
@@ -157,7 +157,7 @@ export async function startDeputies(options: DeputiesOptions): Promise<Deputies>
     }
     log('warn', 'deputy.refused', { file: path, reason: sentence(error) });
     const isOwn = pathOf(name) === path;
-    rmSync(path, { recursive: true, force: true });
+    removeEntry(path);
     if (isOwn) await forsakeAll(name);
   }
 
@@ -224,7 +224,7 @@ export async function startDeputies(options: DeputiesOptions): Promise<Deputies>
 
   for (const id of table.known()) {
     if (isAwaited(id, Number(deputyOf(id)))) continue;
-    rmSync(pathOf(deputyOf(id)), { recursive: true, force: true });
+    removeEntry(pathOf(deputyOf(id)));
     await forsake(id);
   }
   const unwatch = watchDeputies(directory, {

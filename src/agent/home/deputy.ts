@@ -1,6 +1,5 @@
 // Talks with one deputy, the process of a mosrun: reads its reports, and tells it how its job ended.
 // A deputy outlives agents.
-import { rmSync } from 'node:fs';
 import { readFile, readlink } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { type FarmError, sentence, systemCode } from '../../base/errors.ts';
@@ -10,6 +9,7 @@ import type { StreamKind, Window } from '../messages/job-spec.ts';
 import type { Ended } from '../messages/streams.ts';
 import { type HomeStreams, homeStreams } from '../streams/home-streams.ts';
 import { type Caller, readCaller } from './caller.ts';
+import { removeEntry } from './deputies-directory.ts';
 import { openDeputyFiles } from './deputy-files.ts';
 
 /** Signals that a deputy passes on to its job; only the kernel sends the others. */
@@ -112,7 +112,7 @@ export function openDeputy(directory: string, caller: Caller, events: DeputyEven
     if (isGone) return;
     isGone = true;
     lines.close();
-    rmSync(directory, { recursive: true, force: true });
+    removeEntry(directory);
     // The job ends with its deputy: nobody is left to hear of it.
     if (!isOver) streams?.control({ signal: 'SIGKILL' });
     events.gone();

@@ -1,7 +1,8 @@
 // Runs the quick tools inside of the agent, for the shell script /usr/lib/farm/start, which so need not start Node.js. docs/decisions/hpc.md
 // The script leaves its words in a file that has its pid as name, and has two pipes: descriptor 3 for lines from here, and 4 for the output of ps.
-// The first letter of a line says what it is: `t` the request is taken, `1` output, `2` a complaint, `p` arguments for ps, `x` the exit status.
-import { closeSync, constants, fstatSync, openSync, readSync, rmSync } from 'node:fs';
+// The first letter of a line says what it is: `t` the request is taken, `1` output, `2` a complaint, `p` arguments for ps, `x` the exit status, and
+// `n` that Node.js is to run the tool after all.
+import { closeSync, constants, fstatSync, openSync, readdirSync, readSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -10,14 +11,14 @@ import type { Log } from '../../base/log.ts';
 import { pathOnly } from '../../tree/disk/descriptors.ts';
 import type { Tree } from '../../tree/tree.ts';
 import { statOf, textNow } from '../criu/processes.ts';
-import { makeDeputiesDirectory, watchDeputies } from '../home/deputies-directory.ts';
+import { makeDeputiesDirectory, removeEntry, watchDeputies } from '../home/deputies-directory.ts';
 import { isShortage } from '../home/deputy-files.ts';
 import { reopen } from '../streams/pipes.ts';
 import { hpcPlace, openHpc } from './hpc.ts';
 import { migrate, usage as migrateUsage } from './migrate.ts';
 import { mosctl, usage as mosctlUsage } from './mosctl.ts';
 import { mps, usage as mpsUsage } from './mps.ts';
-import { listBytesMax, ownWorld } from './own-world.ts';
+import { ownWorld } from './own-world.ts';
 import { type NamedTool, runNamed, type World } from './tool.ts';
 import { treeFiles } from './tree-files.ts';
 import { why, usage as whyUsage } from './why.ts';
@@ -30,8 +31,9 @@ export const quickTools: Readonly<Record<string, NamedTool>> = {
   why: { run: why, usage: whyUsage },
 };
 
-/** Most bytes of a request, and most tools that run at once. Further requests wait. */
-const [requestBytesMax, runningMax] = [8192, 100];
+const requestBytesMax = 8192;
+/** Most tools of one user that run in the agent at once, and most characters that it takes from ps. Beyond these the user's own process does the work. */
+const [runningMax, listingMax] = [8, 2 ** 20];
 const pipes = { lines: 3, listing: 4 } as const;
 
 interface Request {
@@ -44,38 +46,46 @@ interface Request {
 
 /** Serves requests in `directory` from the tree of /hpc. Returns a function that ends this. Throws system errors where the directory cannot be made. */
 export function openDesk(tree: Tree, log: Log, directory = '/run/farm-agent/tools'): () => void {
-  const running = new Set<Socket>();
+  /** The users of the tools that run, by their pipes. */
+  const running = new Map<Socket, number>();
+  let isClosed = false;
 
   async function take(pid: string): Promise<void> {
-    if (running.size >= runningMax) return;
     const path = join(directory, pid);
-    let lines: Socket | undefined;
     try {
       const request = requestIn(path, Number(pid));
       if (request === undefined) return;
       const tool = Object.hasOwn(quickTools, request.name) ? quickTools[request.name] : undefined;
       if (tool === undefined || textNow(`/proc/${pid}/comm`) !== `${request.name}\n`) throw new FarmError('tool.refused', 'its process is no tool');
-      lines = pipeOf(request, pipes.lines, 'write');
-      running.add(lines);
-      rmSync(path);
-      lines.write('t\n');
-      lines.end(`x${await runNamed(request.name, tool, request.args, worldOf(request, lines, tree))}\n`);
+      const lines = pipeOf(request, pipes.lines, 'write');
+      removeEntry(path);
+      if (isClosed || [...running.values()].filter((uid) => uid === request.uid).length >= runningMax) lines.end('n\n');
+      else await serve(request, tool, lines);
     } catch (error) {
       // inotify also tells of the file that was removed here. After a shortage the next look, in a second, tries again.
       if (systemCode(error) === 'ENOENT' || isShortage(error)) return;
       log('warn', 'tool.refused', { file: path, reason: sentence(error) });
-      rmSync(path, { recursive: true, force: true });
-    } finally {
-      if (lines !== undefined) running.delete(lines);
+      removeEntry(path);
     }
   }
 
+  async function serve(request: Request, tool: NamedTool, lines: Socket): Promise<void> {
+    running.set(lines, request.uid);
+    lines.write('t\n');
+    const status = await runNamed(request.name, tool, request.args, worldOf(request, lines, tree));
+    running.delete(lines);
+    if (lines.writable) lines.end(`x${status}\n`);
+  }
+
+  const found = (pid: string): void => void take(pid).catch((error: unknown) => log('warn', 'tool.refused', { file: directory, reason: sentence(error) }));
   makeDeputiesDirectory(directory);
-  const failed = (error: unknown) => log('warn', 'tool.refused', { file: directory, reason: sentence(error) });
-  const unwatch = watchDeputies(directory, { found: (pid) => void take(pid).catch(failed), look() {}, log });
+  const unwatch = watchDeputies(directory, { found, look() {}, log });
   return () => {
+    isClosed = true;
     unwatch();
-    for (const lines of running) lines.destroy();
+    // A script that writes its request from now on sees that no agent is there.
+    for (const name of readdirSync(directory)) if (/^\d+$/.test(name)) found(name);
+    for (const lines of running.keys()) lines.destroy();
   };
 }
 
@@ -110,7 +120,9 @@ function pipeOf({ pid, uid }: Request, fd: number, side: 'read' | 'write'): Sock
 
 function worldOf(request: Request, lines: Socket, tree: Tree): World {
   const start = statOf(request.pid)?.start;
-  const send = (letter: string) => (text: string) => void lines.write(text.replace(/[^\n]*\n/g, (line) => letter + line));
+  const send = (letter: string) => (text: string) => {
+    if (lines.writable) lines.write(text.replace(/[^\n]*\n/g, (line) => letter + line));
+  };
   return {
     ...ownWorld(openHpc(hpcPlace, treeFiles(tree, request.uid))),
     out: send('1'),
@@ -119,11 +131,10 @@ function worldOf(request: Request, lines: Socket, tree: Tree): World {
       const listing = pipeOf(request, pipes.listing, 'read');
       send('p')(`${args.join(' ')}\n`);
       let text = '';
-      for await (const piece of listing.setEncoding('utf8')) {
-        text += piece;
-        if (text.length > listBytesMax) throw new FarmError('ps.failed', `ps prints more than ${listBytesMax} bytes`);
-      }
-      return text;
+      for await (const piece of listing.setEncoding('utf8')) if (text.length <= listingMax) text += piece;
+      if (text.length <= listingMax) return text;
+      lines.end('n\n');
+      throw new FarmError('ps.failed', 'ps prints too much for the agent');
     },
     async pause(milliseconds) {
       await delay(milliseconds);

@@ -9,7 +9,7 @@ import type { World } from './tool.ts';
 
 const standardInput = 0;
 /** Most bytes that are taken from ps. */
-export const listBytesMax = 64 * 1024 * 1024;
+const listBytesMax = 64 * 1024 * 1024;
 
 export function ownWorld(hpc: Hpc): World {
   return {
