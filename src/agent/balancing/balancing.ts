@@ -32,6 +32,9 @@ const obstaclesARound = 4;
 /** Time after a move in which the work of criu and this agent is not taken for the owner's, in milliseconds. */
 const settling = 4000;
 
+/** Processors from which a job of the person at this node counts as working. All jobs together then keep their weight, and only the guests among them give way. */
+const workingLeast = 0.1;
+
 export interface MovesOptions extends HomeSideOptions {
   /** Number of this start of the agent, larger after each. */
   readonly incarnation: number;
@@ -137,7 +140,8 @@ export function startMoves(options: MovesOptions): Moves {
     if (isSeated || wasSeated) {
       const { leaving, arriving } = (plain ?? driver).underWay();
       const isCriuAtWork = leaving.length + arriving.length > 0 || [...jobs.values()].some(({ checkpoint }) => checkpoint.isBusy);
-      engine.giveWay?.(isSeated && staying.length > 0 && !isCriuAtWork);
+      const isOwnAtWork = [...jobs.values()].some(({ job, cpu }) => job.spec.home === self && cpu >= workingLeast);
+      engine.giveWay?.(isSeated && staying.length > 0 && !isCriuAtWork && !isOwnAtWork);
       for (const { job } of staying) job.giveWay(isSeated);
     }
     wasSeated = isSeated;

@@ -3,10 +3,11 @@ import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { once } from 'node:events';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { Socket } from 'node:net';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { FarmError, sentence, systemCode } from '../../base/errors.ts';
 import type { TakePages } from '../job/types.ts';
+import { first, setWeight } from '../machine/precedence.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import { type Body, dumperOf, holders, mountSources, type PipeNames, type Places, systemPath } from './body.ts';
 import { criuError } from './criu-words.ts';
@@ -74,6 +75,7 @@ export async function startDumper(kind: 'pre-dump' | 'dump', body: Body, { direc
   ];
   const group = dumperOf(body);
   await group.make();
+  setWeight(dirname(group.path), first);
   const words = ['-c', dumpScript, 'farm-dump', group.path, ...args, '-o', 'criu.log'];
   const { child, ended } = startCriu('sh', words, ['pipe', 'pipe', 'pipe', pages === undefined ? 'ignore' : 'pipe']);
   const end = async (): Promise<void> => {

@@ -5,7 +5,7 @@ import { FarmError, sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { run } from '../../base/processes.ts';
 import type { JobEngine, RootOf, RunningJob } from '../job/types.ts';
-import { equal, last, setWeight, weighBelow } from '../machine/precedence.ts';
+import { equal, first, last, setWeight, weighBelow } from '../machine/precedence.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import type { Obstacle } from '../messages/jobs.ts';
 import { Arrival } from './arriving-job.ts';
@@ -103,6 +103,7 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
     },
     giveWay(isOn) {
       if (isOn) weighBelow(places.cgroups);
+      setWeight(join(places.cgroups, holders), first); // a restoring criu ends there
       setWeight(places.cgroups, isOn ? last : equal);
     },
     takeOver: () => takeOverJobs(places, build, options.log),

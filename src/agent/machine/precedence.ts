@@ -15,6 +15,9 @@ export const equal = 0;
  */
 export const hurried = -15;
 
+/** Nice value of criu where cgroups are weighed: that of the agent, whose session it has. */
+export const first = -20;
+
 /** Nice value of a guest while somebody sits at its node: beside one busy session it gets a seventieth of the processor. */
 export const last = 19;
 

@@ -97,7 +97,7 @@ export function openDriver(options: DriverOptions): Driver {
     const versions = message.kind === 'offer' ? { ...options.versions, features: features ?? options.versions.features } : undefined;
     const before = message.kind === 'yours' ? departures.get(to)?.give() : undefined;
     Promise.resolve(before)
-      .then(() => ask(link, to, moveCall, { message, versions, detail }))
+      .then(() => ask(link, to, moveCall, { message: inOldWords(message), versions, detail }))
       .catch((error: unknown) => log('debug', 'move.unheard', { to, message: message.kind, reason: sentence(error) })) // repeated next second
       .finally(() => unanswered.delete(key));
   }
@@ -280,6 +280,11 @@ export function openDriver(options: DriverOptions): Driver {
     },
     idle,
   };
+}
+
+/** Returns a message that an agent of any version can read. `slower` is newer than the first ones, and a home admits it as it does `memory`. */
+function inOldWords(message: MoveMessage): MoveMessage {
+  return message.kind === 'offer' && message.offered.reason === 'slower' ? { ...message, offered: { ...message.offered, reason: 'memory' } } : message;
 }
 
 function rounded({ total, frozen, rounds, plain, sent, parts }: MoveFigures): Record<string, unknown> {

@@ -119,11 +119,13 @@ const waiting = { least: 0.25, most: 0.95 };
 
 /** Sends a guest home that waits so much for its home's files that it would be faster there, beside all that runs there. It may just have come from there. */
 function regret({ own, self, movable, targets }: Situation): Decision | undefined {
-  for (const job of movable.filter(({ home, traffic }) => home !== own.id && traffic.node === home && traffic.ratio >= waiting.least)) {
+  for (const job of movable.filter(({ home, traffic }) => home !== own.id && traffic.node === home)) {
+    // The guests of one home are charged equal parts of the waiting, but none has waited while it computed.
+    const waits = Math.min(job.traffic.ratio, 1 - job.cpu, waiting.most);
     const home = targets.find(({ view }) => view.id === job.home)?.machine;
-    if (home === undefined || home.memory.usable < job.memory) continue;
+    if (waits < waiting.least || home === undefined || home.memory.usable < roomFor(job, 'memory')) continue;
     // Waiting takes no processor, so the job's own traffic is taken out of this node's load.
-    const here = self.speed * Math.min(1, self.cpus / (self.wanted - job.traffic.ratio * remotePenalty)) * (1 - Math.min(waiting.most, job.traffic.ratio));
+    const here = self.speed * Math.min(1, self.cpus / (self.wanted - job.traffic.ratio * remotePenalty)) * (1 - waits);
     const there = pace(job, plus(home, { cpu: Math.max(1, job.cpu), memory: 0 }));
     if (there > stability * here) return { kind: 'move', job: job.id, to: job.home, reason: 'slower' };
   }

@@ -92,6 +92,7 @@ const waiter = (ratio: number): Job => job('a', { home: 2, cpu: 1 - ratio, traff
 rule('a job that is worse off', [
   ['goes home although it has just come from there, and has to share the processor', {}, [waiter(0.8)], [view(2, { load: 100 }), view(3)], 'a to 2: slower'],
   ['stays if its home is so crowded that it is faster here', {}, [waiter(0.5)], [view(2, { load: 300 })], 'settled'],
+  ['stays if only its neighbours wait', {}, [{ ...waiter(0.5), cpu: 1 }], [view(2)], 'settled'],
   ['stays if it waits little', {}, [waiter(0.1)], [view(2)], 'settled'],
   ['stays if its home has no memory for it', {}, [waiter(0.8)], [view(2, { memory: { total: gib, usable: mib } })], 'settled'],
 ]);
