@@ -31,18 +31,19 @@ bind($socket, pack("SnN x8", 2, 0, 0)) or die $!;
 const tools = ['mosctl status', 'mosctl nostay', 'why $JOB', 'migrate $JOB home', 'mps'];
 const others = ['ps a', 'mosrun true', 'mosrun -b true', 'runon n2 true'];
 
+/** `seconds`: the length of each look at the pointer; 0 for none. */
 export async function bench({ rounds, seconds }: { readonly rounds: number; readonly seconds: number }): Promise<void> {
   const three = await startThreeNodes('node-bench', { files: () => files, ...together });
   try {
     await commands(three, rounds);
-    await pointer(three, seconds);
+    if (seconds > 0) await pointer(three, seconds);
   } finally {
     await three.end();
   }
 }
 
 async function commands({ on }: ThreeNodes, rounds: number): Promise<void> {
-  await on('n1', 'mosrun -h sleep 3600 & export JOB=$!; until [ -e /hpc/jobs/$JOB ]; do sleep 1; done');
+  await on('n1', 'mosrun sleep 3600 & export JOB=$!; until [ -e /hpc/jobs/$JOB ]; do sleep 1; done');
   /** Returns the median, without the first run, which reads the programs from the server. */
   const timed = async (line: string): Promise<string> => {
     const said = await on('n1', `timed ${rounds} '${line}'`, 300);

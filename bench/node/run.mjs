@@ -1,5 +1,5 @@
 // npm run bench:node: what somebody at an emulated node waits for: the tools, the start of a job, and the pointer while guests compute. Needs root.
-// --smoke: one round of each. --batch-boot: in place of these, what `batch: slurm` adds to a boot.
+// --smoke: one round of the commands. --batch-boot: in place of these, what `batch: slurm` adds to a boot.
 import { bootPackages, ready } from '../../scripts/ready.mjs';
 import { isSmoke, within } from '../smoke.mjs';
 
@@ -11,5 +11,5 @@ if (process.argv.includes('--batch-boot')) {
   await within(2400, 'the lab', bench(4));
 } else {
   const { bench } = /** @type {typeof import('./bench.ts')} */ (await import(await bundle('node/bench')));
-  await within(1200, 'the lab', bench(isSmoke ? { rounds: 1, seconds: 1 } : { rounds: 9, seconds: 20 }));
+  await within(1200, 'the lab', bench(isSmoke ? { rounds: 1, seconds: 0 } : { rounds: 9, seconds: 20 }));
 }

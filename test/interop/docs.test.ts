@@ -15,7 +15,7 @@ afterAll(() => rmSync(scratch, { recursive: true }));
 
 const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^npm (run demo|test)/, 'boots machines: test/machines/lab.test.ts'],
-  [/^npm install/, 'changes this machine: the package is tried by hand'],
+  [/^npm install/, 'changes this machine: test/machines/installs.test.ts'],
   [/^farm image build/, 'takes minutes: test/machines/image.test.ts; what goes on from it has a made one'],
   [/^farm image import/, 'needs a root: test/interop/image-import.test.ts'],
   [/^npm run package:deb/, 'needs the source tree: test/interop/package-deb.test.ts'],

@@ -46,7 +46,10 @@ const troubles: Readonly<Record<string, (strike: { node: number; target: number;
     return during(seconds, () => nodes.inNetwork('nft', 'delete table ip cut'));
   },
   // The criu that holds the job at the source is spared: killing that one may end the job, as the manual says.
-  criu: () => nodes.run("for i in $(seq 30); do pkill -KILL -f '^criu (page-server|restore .*--cpu-cap)'; sleep 0.01; done"),
+  criu({ target }) {
+    const ofTarget = 'grep -Fx "$(find /sys/fs/cgroup -name cgroup.procs -exec cat {} +)"';
+    return nodes.run(`for i in $(seq 30); do pgrep -f '^criu (page-server|restore .*--cpu-cap)' | ${ofTarget} | xargs -r kill -KILL; sleep 0.01; done`, target);
+  },
   async full({ target, seconds }) {
     await nodes.run(`mount -o remount,size=32m ${jobs} && head -c 32m /dev/zero > ${jobs}/filler`, target);
     await during(seconds, () => nodes.run(`rm ${jobs}/filler`, target));

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { top } from './logged.ts';
 
-/** These make short runs possible, and need a built image with criu. */
-const others = ['smoke.mjs', 'smokes.mjs', 'migration/run.mjs'];
+/** These make short runs possible, or need a built image with criu. */
+const others = ['smoke.mjs', 'smokes.mjs', 'migration/run.mjs', 'visits/run.mjs', 'node/run.mjs'];
 
 it('every benchmark with --smoke is in bench/smokes.mjs, and nothing else', async () => {
   const { smokes }: { smokes: readonly { readonly name: string }[] } = await import(join(top, 'bench/smokes.mjs'));
