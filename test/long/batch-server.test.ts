@@ -10,7 +10,7 @@ import { asAnn, makeBatchFarm, setInFarm } from '../support/native-queue.ts';
 const patience = { timeout: 400_000, interval: 1000 };
 
 it('farm unit --install serves the queue on a fresh Debian 13, and systemd starts it again when it is killed', async () => {
-  const images = join(makeBatchFarm('batch-service'), 'images/.');
+  const images = join(makeBatchFarm('batch-service'), 'images/debian-13');
   const { run, srv, end } = await startFreshServer({ systemd: true });
   onTestFinished(end);
   execFileSync(process.execPath, [join(top, 'scripts/package-deb.mjs'), '--out', srv], { stdio: 'pipe' });
@@ -34,10 +34,11 @@ it('an idle PC switches itself off, and a job wakes it and runs there', async ()
   const ann = async (line: string): Promise<string> => (await lab.exec('sh', asAnn(directory, line))).toString().trim();
   await expect.poll(() => ann('sinfo -h -n n1 -p all -o %T'), patience).toBe('idle');
   await expect.poll(async () => (await lab.status()).machines[0]?.state, patience).toBe('stopped');
+  // A bridge whose only machine is off has no carrier, unlike the server's card at a switch.
+  await lab.exec('sh', ['-c', 'ip link add port up master farm0 type veth peer name other && ip link set other up']);
   // QEMU's cards know no Wake-on-LAN, so the test presses the button when it has seen the packet.
   const woken = lab.exec('timeout', ['200', 'tcpdump', '-c', '1', '-n', '-i', 'farm0', 'udp port 9 and udp[14:4] = 0x525400ba and udp[18:2] = 1']);
   const job = ann('srun -Q -w n1 hostname');
-  await woken;
-  await lab.power('n1', 'on');
-  expect(await job).toBe('n1');
+  const [ran] = await Promise.all([job, woken.then(() => lab.power('n1', 'on'))]);
+  expect(ran).toBe('n1');
 }, 1_200_000);
