@@ -17,7 +17,8 @@ const ways = {
 };
 
 /** Boots a PC, from the image `minimal` that the first of these tests builds. */
-const boot = /* sh */ `farm init room --image minimal --interface eth1 --address 10.11.0.1/24 > init.log
+const boot = /* sh */ `set -e
+farm init room --image minimal --interface eth1 --address 10.11.0.1/24 > init.log
 if [ -d packages/minimal ]; then cp -a packages/minimal room/images/; else farm -C room image build minimal >&2; fi
 cd room
 farm lab up 1 --memory 256 > ../lab.log
@@ -33,10 +34,11 @@ beforeAll(() => {
   mkdirSync(packages, { recursive: true });
   // Packing builds the program anew, which must not happen to the one that other tests run.
   const sources = join(scratch, 'sources');
-  const prepare = /* sh */ `mkdir "$0" && git ls-files -z | xargs -0 cp --parents -t "$0" && cd "$0"
+  const prepare = /* sh */ `set -e
+mkdir "$0" && git ls-files -z | xargs -0 cp --parents -t "$0" && cd "$0"
 git init -q && git add -A && git -c user.name=test -c user.email=test@example.org commit -qm farm && git clone -q --bare . "$1/farm.git"
 ln -s "$2/node_modules" . && node scripts/package-deb.mjs --out "$1" && npm pack --ignore-scripts --silent --pack-destination "$1"`;
-  execFileSync('sh', ['-ec', prepare, sources, packages, top], { cwd: top, stdio: 'pipe' });
+  execFileSync('sh', ['-c', prepare, sources, packages, top], { cwd: top, stdio: 'pipe' });
   rmSync(sources, { recursive: true });
 });
 afterEach(async () => {
