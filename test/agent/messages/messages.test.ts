@@ -61,7 +61,7 @@ const codecs: readonly Codec[] = [
   ['a return', moveCall.question, { message: { kind: 'returned', move }, versions: undefined, detail: undefined }],
   ['the header of a move', readMoveHeader, { move, spec, luggage }],
   ['the header of pages', readPagesHeader, { move }],
-  ['the line before the images', readImagesHead, { positions, images: 100_000, unread: 0 }],
+  ['the line before the images', readImagesHead, { positions, images: 100_000, unread: 0, large: [{ name: 'tmpfs-dev-51.tar.gz.img', bytes: 2 ** 32 }] }],
   ['progress', readProgress, { ok: false, code: 'job.immovable', why: 'because' }],
   ['what a node holds', jobs.holdsCall.answer, { holds: 'given' }],
   ['a home that knows the job', jobs.homeCall.answer, { known: true, where: 2 }],
