@@ -1,15 +1,15 @@
-// The side of Debian's HTCondor: three nodes that evict a job when their console is used, and a fourth as the server, whose processor time is not counted.
+// The side of Debian's HTCondor: three nodes that evict a job when somebody sits down, and a fourth as the server, whose processor time is not counted.
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { farm, makeFarm, top } from '../../test/support/farm-under-test.ts';
 import { startNativeNodes } from '../../test/support/native-nodes.ts';
-import { type Side, visits } from './side.ts';
+import type { Side } from './side.ts';
 
 const server = 4;
 
 /** The nodes are in a network namespace with nothing else, so nobody has to prove anything. HTCondor's desktop policy evicts after ten minutes; here at once. */
-const settings = (node: number): string => `RELEASE_DIR = /usr
+const settings = (node: number, isSeated = false): string => `RELEASE_DIR = /usr
 LIBEXEC = /usr/libexec/condor
 LOCAL_DIR = /run/condor
 LOCAL_CONFIG_DIR =
@@ -34,11 +34,10 @@ MOUNT_UNDER_SCRATCH =
 NUM_CPUS = 1
 use feature : StaticSlots
 RUNBENCHMARKS = false
-CONSOLE_DEVICES = ../run/keyboard
 POLLING_INTERVAL = 2
 UPDATE_INTERVAL = 5
-START = ConsoleIdle >= ${visits.stay}
-PREEMPT = ConsoleIdle < ${visits.stay}
+START = ${!isSeated}
+PREEMPT = ${isSeated}
 WANT_SUSPEND = false
 `;
 
@@ -62,7 +61,7 @@ export async function condorSide(): Promise<Side> {
   const asUser = (line: string): Promise<string> => on(server, `setpriv --reuid=daemon --regid=daemon --clear-groups ${line}`);
   for (const node of [server, 1, 2, 3]) {
     writeFileSync(join(nodes.shared, `condor.${node}`), settings(node));
-    const prepare = 'install -d -o condor /run/condor/{,log,spool,execute,lock,run}; touch -d "1 hour ago" /run/keyboard';
+    const prepare = 'install -d -o condor /run/condor/{,log,spool,execute,lock,run}';
     await on(node, `${prepare}; condor_master < /dev/null > /tmp/master.${node} 2>&1`);
   }
   for (let tries = 0; (await on(server, 'condor_status -af State')) !== 'Unclaimed\n'.repeat(3); tries++) {
@@ -87,8 +86,11 @@ export async function condorSide(): Promise<Side> {
       const said = await asUser('sh -c "condor_submit jobs.submit && condor_wait jobs.log"');
       if (!said.includes('All jobs done')) throw new Error(`HTCondor has said: ${said}`);
     },
-    // The person counts as there for `visits.stay` seconds after the key.
-    seat: async (node, isThere) => isThere && on(node, 'touch /run/keyboard'),
+    // These nodes have no keyboard, so the policy itself is changed, and the daemon is told to read it.
+    seat(node, isThere) {
+      writeFileSync(join(nodes.shared, `condor.${node}`), settings(node, isThere));
+      return on(node, 'for pid in $(cat /sys/fs/cgroup/user.slice/session/cgroup.procs); do grep -qsx condor_startd /proc/$pid/comm && kill -HUP $pid; done');
+    },
     cpuTime: () => nodes.cpuTime(1) + nodes.cpuTime(2) + nodes.cpuTime(3),
     end: nodes.end,
   };
