@@ -19,11 +19,11 @@ export interface FreshServer {
   end(): Promise<void>;
 }
 
-/** The packages of docs/start.md, those that it takes for granted, those of a lab, and kmod for the image `minimal`. */
+/** The packages of docs/start.md, those that it takes for granted, and those that a lab, the image `minimal` and the batch queue need. */
 function packages(): readonly string[] {
   const page = documentedCommands(readFileSync(join(top, 'docs/start.md'), 'utf8'));
   const named = page.flatMap(({ command }) => /^apt-get install (.*)/.exec(command)?.[1]?.split(' ') ?? []);
-  return [...named, 'nodejs', 'npm', 'git', 'systemd-sysv', 'udev', 'dbus', 'qemu-system-x86', 'ipxe-qemu', 'kmod'];
+  return [...named, 'nodejs', 'npm', 'git', 'systemd-sysv', 'udev', 'dbus', 'qemu-system-x86', 'ipxe-qemu', 'kmod', 'libnss-systemd'];
 }
 
 function freshRoot(): string {
