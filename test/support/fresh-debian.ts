@@ -71,6 +71,7 @@ mount -t tmpfs -o mode=755 tmpfs root/dev
 mkdir root/dev/net root/dev/pts
 cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty /dev/fd /dev/stdin /dev/stdout /dev/stderr root/dev/
 cp -a /dev/net/tun root/dev/net/
+find /dev -maxdepth 1 -name 'loop*' -exec cp -a -t root/dev {} +
 mount -t devpts -o newinstance,ptmxmode=0666 devpts root/dev/pts
 ln -s pts/ptmx root/dev/ptmx
 cd root
