@@ -89,8 +89,6 @@ export function startMoves(options: MovesOptions): Moves {
   const jobs: HostedJobs = new Map();
   const background = { value: 0, quietUntil: 0 };
   let learned = { rates: ratesFirst, at: 0 };
-  /** Nodes to which a job has gone. The first move to a node also mounts a root and reads programs, so it says little of the next one. */
-  const visited = new Set<number>();
   let thinks = 'nothing yet';
   let lastRound = now();
   const callsSince = callMeter(options.callTimes ?? (() => new Map()));
@@ -111,9 +109,8 @@ export function startMoves(options: MovesOptions): Moves {
       guestsBefore = guests();
       void told.tell(thinks);
     },
-    onMoved(_job, to, { plain, total }) {
-      if (visited.has(to)) learned = { rates: ratesAfter(rates(), { bytes: plain, total }), at: now() };
-      visited.add(to);
+    onMoved(_job, _to, { plain, total }) {
+      learned = { rates: ratesAfter(rates(), { bytes: plain, total }), at: now() };
     },
   });
 
