@@ -67,6 +67,8 @@ mount -t proc proc root/proc
 mount -t sysfs -o ro sysfs root/sys
 mount -t cgroup2 cgroup2 root/sys/fs/cgroup
 mount --bind -o ro root/proc/sys root/proc/sys
+mount --bind root/proc/sys/kernel/hostname root/proc/sys/kernel/hostname
+mount -o remount,bind,rw root/proc/sys/kernel/hostname
 mount -t tmpfs -o mode=755 tmpfs root/dev
 mkdir root/dev/net root/dev/pts
 cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty /dev/fd /dev/stdin /dev/stdout /dev/stderr root/dev/
