@@ -10,8 +10,8 @@ export function quoted(text: string): string {
 }
 
 /**
- * Numbers of system calls, for which Perl's base has no names: asm/unistd.h, for the machines that Debian calls amd64, i386 and arm64. Each program of Perl
- * that starts, and each module that it loads, would take a tenth of a second on an old machine; so two short ones do all the work, and load nothing.
+ * Numbers of system calls, for which Perl's base has no names: asm/unistd.h, for the machines that Debian calls amd64, i386 and arm64. Each program
+ * that starts, and each module that Perl loads, would take a tenth of a second on an old machine; so two short scripts do all the work, and load nothing.
  */
 const callNumbers: Readonly<Record<string, readonly number[]>> = {
   x64: [272, 165, 155, 166, 112, 302, 116, 119, 117],

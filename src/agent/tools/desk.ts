@@ -1,4 +1,4 @@
-// Runs the quick tools inside of the agent, for the shell script /usr/lib/farm/start, which so need not start Node.js. docs/decisions/hpc.md
+// Runs the quick tools inside of the agent, so that the shell script /usr/lib/farm/start need not start Node.js. docs/decisions/hpc.md
 // The script leaves its words in a file that has its pid as name, and has two pipes: descriptor 3 for lines from here, and 4 for the output of ps.
 // The first letter of a line says what it is: `t` the request is taken, `1` output, `2` a complaint, `p` arguments for ps, `x` the exit status, and
 // `n` that Node.js is to run the tool after all.
