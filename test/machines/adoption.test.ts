@@ -85,11 +85,13 @@ describe('an adopted program', { timeout: limit }, () => {
     expect(said.replace('out\n', '')).toBe('one\ntwo\nthree\nfour\ndone\ngo\nmoves\npid\n');
   });
 
-  test('does not end well if its deputy cannot write', async () => {
-    const said = await run(
-      `head -c 2048 /dev/zero > full; (ulimit -f 1; exec perl -e '${pause} print "more"' >> full) & moved 2; touch go; wait $P; echo status $?`,
-    );
-    expect(said).toBe('done\nperl: write error: File too large\nstatus 1\n');
+  test('does not end well if its deputy cannot write, and says why', async () => {
+    // The relay stands while the program ends, so it finds the last output and the end of the error stream at once. Perl takes them in a random order.
+    const round = `(ulimit -f 1; exec perl -e '${pause} print "too much"' >> full) & moved 2
+      copy=$(pgrep -f '^perl .*"too much"$' | grep -vx $P); relay=$(ps -o ppid= -p $copy); kill -STOP $relay; touch go
+      until ps -o stat= -p $copy | grep -q Z; do sleep 0.02; done; kill -CONT $relay; wait $P; echo status $?; rm pid go`;
+    const said = await run(`head -c 2048 /dev/zero > full; for round in 1 2 3 4; do ${round}; done`);
+    expect(said).toBe('done\nperl: write error: File too large\nstatus 1\n'.repeat(4));
   });
 
   test('is not misled by a directory that somebody has made in the name of its deputy', async () => {

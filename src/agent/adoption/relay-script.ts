@@ -186,16 +186,28 @@ sub ask_for_input {
   }
 }
 
-sub take_output {
+sub outputs { grep { $channels{$_}{kind} eq "w" } keys %channels }
+
+# Passes on what the program has written to a channel. Returns true if the channel has ended.
+sub pass_output {
   my ($which) = @_;
-  my $channel = $channels{$which} or return;
-  my $bytes = take($channel->{fd}, 65536) // return;
+  my $channel = $channels{$which} or return 0;
+  my $bytes = take($channel->{fd}, 65536) // return 0;
   if ($channel->{terminal}) {
     tell_modes();
     $bytes =~ s/\r\n/\n/g if (unpack("x4 L", $modes) & 5) == 5;
   }
-  if (length $bytes) { send_frame($data, "data", $which, 0, $bytes) }
-  else { send_frame($data, "close", $which); drop($which) }
+  send_frame($data, "data", $which, 0, $bytes) if length $bytes;
+  return $bytes eq "";
+}
+
+# The end of a channel follows all that was written before it, to any channel: the deputy needs the error stream to tell of a write that fails.
+sub take_output {
+  my ($which) = @_;
+  pass_output($which) or return;
+  drop($which);
+  pass_output($_) for outputs();
+  send_frame($data, "close", $which);
 }
 
 sub tell_positions {
@@ -219,7 +231,7 @@ while (1) {
     elsif ($channel->{is_over} && $channel->{bytes} eq "") { drop($which) }
   }
   give($_->{fd}, \$_->{bytes}) or $_->{bytes} = "" for $data, $news;
-  my @outputs = grep { $channels{$_}{kind} eq "w" } keys %channels;
+  my @outputs = outputs();
   my @unsent = grep { length $_->{bytes} } $data, $news;
   last if $is_over && !@outputs && !@unsent;
   my $reads = bits($is_over ? () : $signals, $up->{fd} // (), length $data->{bytes} ? () : map { $channels{$_}{fd} } @outputs);
