@@ -254,6 +254,16 @@ describe('agents that end', { timeout: 5 * limit }, () => {
     expect(said).toBe('end\n0 0\n');
   });
 
+  test('tell how jobs have ended while no agent ran', async () => {
+    const jobs = run(`ln -sfn "$PWD" /tmp/ending; for n in $(seq 12); do mosrun sh -c "touch $n; until [ -e go ]; do sleep 0.1; done; exit 3" & P="$P $!"; done
+      for pid in $P; do wait $pid; echo $?; done`);
+    await nodes.run('until [ "$(ls /tmp/ending/ 2> /dev/null | wc -l)" = 12 ]; do sleep 0.1; done; sleep 0.5');
+    nodes.signalAgent(1, 'SIGSTOP');
+    await nodes.run('touch /tmp/ending/go; until [ "$(cat /run/farm-agent/jobs/*/status 2> /dev/null | wc -l)" = 12 ]; do sleep 0.1; done');
+    await nodes.restart(1, 'SIGKILL');
+    expect(await jobs).toBe('3\n'.repeat(12));
+  });
+
   test.each(['held', 'dumped', 'restored', 'replaced'])('lose no program when one is killed amid an adoption: %s', async (step) => {
     const signs: Record<string, string> = { held: 'origin.json', dumped: 'images/pstree.img', restored: 'job.json', replaced: 'adopted' };
     const said = await whileCounting(async (aside) => {

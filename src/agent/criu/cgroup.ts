@@ -122,7 +122,7 @@ export class Cgroup {
   }
 
   private async release(): Promise<void> {
-    await this.write('cgroup.freeze', '0');
+    await this.writeIfThere('cgroup.freeze', '0');
   }
 
   /** Sets the nice value of the cgroup, and of the sessions that its processes are in, -20 to 19 (machine/precedence.ts). */
@@ -134,9 +134,7 @@ export class Cgroup {
   /** Sends SIGKILL to all processes, frozen or not; settles when they are gone. */
   async kill(): Promise<void> {
     if (!this.events().populated) return;
-    await this.write('cgroup.kill', '1').catch((error: unknown) => {
-      if (systemCode(error) !== 'ENOENT') throw error;
-    });
+    await this.writeIfThere('cgroup.kill', '1');
     await this.whenEmpty();
   }
 
@@ -204,6 +202,13 @@ export class Cgroup {
 
   private read(name: string): string {
     return readFileSync(join(this.path, name), 'latin1');
+  }
+
+  /** Does nothing if the cgroup is gone, as that of a job that has just ended. */
+  private async writeIfThere(name: string, value: string): Promise<void> {
+    await this.write(name, value).catch((error: unknown) => {
+      if (!['ENOENT', 'ENODEV'].includes(systemCode(error) ?? '')) throw error;
+    });
   }
 
   private async write(name: string, value: string): Promise<void> {

@@ -68,8 +68,12 @@ async function takeOverJob(id: JobId, places: Places, run: Run, log: Log): Promi
   const job = run(body, sides);
   if (to !== undefined) return { kind: 'given', to, job, frozen: await job.takeOverFrozen() };
   // No other node was told that it may run this job, so the job runs on here.
-  if (stage === 'frozen') await (await job.takeOverFrozen()).thaw();
-  else await job.ensureRunning();
+  const thawing = stage === 'frozen' ? job.takeOverFrozen().then((frozen) => frozen.thaw()) : job.ensureRunning();
+  // A job that has been killed meanwhile is removed at this very moment. One job must not keep the agent from all others.
+  await thawing.catch((error: unknown) => {
+    log('warn', 'job.unthawed', { job: id, reason: sentence(error) });
+    return body.cgroup.thaw();
+  });
   return { kind: 'running', job };
 }
 
