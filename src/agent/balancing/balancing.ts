@@ -9,7 +9,7 @@ import { admit, expected, type Offered } from '../../cluster/balancing/job-admis
 import { type MoveRates, ratesAfter, ratesFirst, ratesNow } from '../../cluster/balancing/move-time.ts';
 import type { NodeView } from '../../cluster/balancing/node-view.ts';
 import type { JobId } from '../../cluster/job-id.ts';
-import { type Hosted, type HostedJobs, lookAtObstacles, ruleJob, sampled } from '../job/hosted.ts';
+import { type Hosted, type HostedJobs, lookAtObstacles, ruleJob } from '../job/hosted.ts';
 import type { Attach, Attached, JobEngine, RunningJob } from '../job/types.ts';
 import { answer } from '../link/link.ts';
 import { type Holds, holdsCall } from '../messages/jobs.ts';
@@ -18,17 +18,13 @@ import type { Fault } from '../moves/departure.ts';
 import { openDriver } from '../moves/driver.ts';
 import { type Known, settler } from '../moves/settling.ts';
 import { type HomeSide, type HomeSideOptions, homeSide } from './home-side.ts';
-import { callMeter } from './nfs-waits.ts';
+import { jobMeter } from './measuring.ts';
 import { contention, type MachineNow, ownersPart, ownOf } from './own.ts';
 import { type Placer, placer } from './place.ts';
 import { type PlainProcesses, plainMoves } from './plain-moves.ts';
 import { takeRequests } from './requested-moves.ts';
 import { homesToTell } from './telling.ts';
 
-/** Age at which a job's obstacles are looked at again, in milliseconds. Before a move they are looked at in any case. */
-const obstaclesAge = 10_000;
-/** Number of jobs whose obstacles are looked at in one round. */
-const obstaclesARound = 4;
 /** Time after a move in which the work of criu and this agent is not taken for the owner's, in milliseconds. */
 const settling = 4000;
 
@@ -75,6 +71,8 @@ export interface Moves extends HomeSide, Placer {
   readonly jobs: HostedJobs;
   /** Counts the jobs here that have another home. */
   guests(): number;
+  /** Counts the jobs that are on their way here. */
+  arriving(): number;
   /** Returns the last decision of the balancer, in words. */
   thinks(): string;
   /** Moves a guest, as root of this node has asked. */
@@ -90,8 +88,7 @@ export function startMoves(options: MovesOptions): Moves {
   const background = { value: 0, quietUntil: 0 };
   let learned = { rates: ratesFirst, at: 0 };
   let thinks = 'nothing yet';
-  let lastRound = now();
-  const callsSince = callMeter(options.callTimes ?? (() => new Map()));
+  const measureJobs = jobMeter({ self, jobs, now, log, callTimes: options.callTimes ?? (() => new Map()) });
   let ended = false;
   let guestsBefore = 0;
   let wasSeated = false;
@@ -148,9 +145,7 @@ export function startMoves(options: MovesOptions): Moves {
   }
 
   async function round(): Promise<void> {
-    const elapsed = now() - lastRound;
-    lastRound = now();
-    await sample(elapsed);
+    await sample();
     driver.tick();
     await openMoves.round();
     await requested.obey();
@@ -160,37 +155,12 @@ export function startMoves(options: MovesOptions): Moves {
     home.recall();
   }
 
-  async function sample(elapsed: number): Promise<void> {
+  async function sample(): Promise<void> {
     const machine = options.machine();
-    const crowded = contention(machine);
-    const calls = guests() > 0 ? callsSince(elapsed) : undefined;
-    const had = { working: 0, waiting: 0 };
-    await Promise.all(
-      [...jobs.values()].map(async (hosted) => {
-        try {
-          const { usedHere, waitedHere } = hosted;
-          sampled(hosted, await hosted.job.usage(), elapsed, crowded, callsOf(hosted, calls));
-          had.working += (hosted.usedHere - usedHere) / elapsed;
-          had.waiting += (hosted.waitedHere - waitedHere) / elapsed;
-        } catch (error) {
-          // The job ends, or leaves, at this moment.
-          log('debug', 'job.unmeasured', { job: hosted.job.spec.id, reason: sentence(error) });
-        }
-      }),
-    );
+    const had = await measureJobs(contention(machine));
     const { leaving, arriving } = (plain ?? driver).underWay();
     if (leaving.length + arriving.length > 0) background.quietUntil = now() + settling;
-    if (elapsed > 0 && now() >= background.quietUntil) background.value = ownersPart(background.value, machine, had);
-    const stale = [...jobs.values()].filter(({ obstaclesAt, goingTo }) => goingTo === undefined && now() - obstaclesAt >= obstaclesAge);
-    await Promise.all(stale.slice(0, obstaclesARound).map((hosted) => lookAtObstacles(hosted, now())));
-  }
-
-  /** Returns the part of its time that a job has waited for its home's files: an equal share of the waiting of all jobs from that home. */
-  function callsOf({ job }: Hosted, calls: ReadonlyMap<number, number> | undefined): number | undefined {
-    const { home } = job.spec;
-    if (home === self) return undefined;
-    const ofHome = [...jobs.values()].filter((other) => other.job.spec.home === home).length;
-    return (calls?.get(home) ?? 0) / ofHome;
+    if (had !== undefined && now() >= background.quietUntil) background.value = ownersPart(background.value, machine, had);
   }
 
   async function balance(): Promise<void> {
@@ -219,12 +189,17 @@ export function startMoves(options: MovesOptions): Moves {
     if (hosted !== undefined && !ended && !requested.has(id)) offer(hosted, to, 'cost');
   }
 
+  async function looked(id: JobId): Promise<void> {
+    const hosted = jobs.get(id);
+    if (hosted !== undefined) await lookAtObstacles(hosted, now());
+  }
+
   function offeredOf({ id, home, cpu, memory, traffic }: Job, reason: MoveReason): Offered {
     const source = expected(own(), ruleJobs(), driver.underWay());
     return { job: { id, home, cpu, memory, traffic }, source, reason, nodes: options.views().length + 1 };
   }
 
-  const plain = options.plain && plainMoves({ ...options, plain: options.plain, own, ruleJobs, underWay: driver.underWay, adopted });
+  const plain = options.plain && plainMoves({ ...options, plain: options.plain, own, ruleJobs, underWay: driver.underWay, adopted, looked });
   const home = homeSide({ ...options });
   const start = placer({ ...options, own, ruleJobs });
   const requested = takeRequests({ ...options, jobs, own, ruleJobs, offer, underWay: driver.underWay, changed: (id) => told.forget(id) });
@@ -249,6 +224,7 @@ export function startMoves(options: MovesOptions): Moves {
 
   return {
     thinks: () => thinks,
+    arriving: () => driver.underWay().arriving.length,
     ...{ jobs, guests, round, ...home, ...start },
     takeBack: (job, attached, luggage) => driver.take(job, attached, luggage),
     tellAgain: (id) => told.forget(id),

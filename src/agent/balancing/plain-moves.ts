@@ -22,6 +22,8 @@ export interface PlainMovesOptions {
   readonly now: () => number;
   /** Called with a job that has just been adopted, the node that it is meant for, and the processors that it wants. */
   readonly adopted: (id: JobId, to: number, cpu: number) => void;
+  /** Settles when all is known of a new job that its offer needs. */
+  readonly looked?: (id: JobId) => Promise<unknown>;
 }
 
 export interface PlainMoves {
@@ -34,7 +36,7 @@ export interface PlainMoves {
 /** Processors that plain processes have to want before they are looked at. */
 const busyLeast = 0.2;
 
-export function plainMoves({ plain, own, ruleJobs, views, underWay: ofJobs, now, adopted }: PlainMovesOptions): PlainMoves {
+export function plainMoves({ plain, own, ruleJobs, views, underWay: ofJobs, now, adopted, looked }: PlainMovesOptions): PlainMoves {
   const adopting = new Map<JobId, number>();
   const underWay = (): UnderWay => {
     const moves = ofJobs();
@@ -57,10 +59,13 @@ export function plainMoves({ plain, own, ruleJobs, views, underWay: ofJobs, now,
       if (decision.kind !== 'move' || decision.reason !== 'cost') return decisionText(decision.kind === 'move' ? { kind: 'stay', why: 'no-job' } : decision);
       const { job: id, to } = decision;
       adopting.set(id, to);
-      plain.adopt(Number(deputyOf(id))).then(
-        () => adopting.delete(id) && adopted(id, to, candidates.find((each) => each.id === id)?.cpu ?? 0),
-        () => adopting.delete(id),
-      );
+      plain
+        .adopt(Number(deputyOf(id)))
+        .then(looked)
+        .then(
+          () => adopting.delete(id) && adopted(id, to, candidates.find((each) => each.id === id)?.cpu ?? 0),
+          () => adopting.delete(id),
+        );
       return decisionText(decision);
     },
   };
