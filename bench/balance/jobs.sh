@@ -1,5 +1,5 @@
 # Starts COUNT jobs at once on a node, and notes when all of them are over.
-#   sh jobs.sh begin COUNT ROUNDS [OPTION OF mosrun]
+#   sh jobs.sh begin COUNT ROUNDS [WORD BEFORE THE PROGRAM...]
 #   sh jobs.sh stop
 here=${0%/*}
 place=/run/bench-balance
@@ -14,7 +14,7 @@ begin)
   began=$(uptime) number=0 pids=
   while [ "$number" -lt "$count" ]; do
     number=$((number + 1))
-    mosrun "$@" perl "$here/job.pl" work "$number" "$rounds" < /dev/null > "$place/said/$number" 2>&1 &
+    "$@" perl "$here/job.pl" work "$number" "$rounds" < /dev/null > "$place/said/$number" 2>&1 &
     pids="$pids $!"
     echo $! >> "$place/pids"
   done

@@ -1,8 +1,8 @@
-// Measures how long jobs take that begin at once on one node of a lab, balanced by moves and placed by mosrun -b, next to the ideal time.
+// Measures how long jobs take that begin at once on one node of a lab, as plain programs, by mosrun and by mosrun -b, next to the ideal time.
 // The ideal shares the work by the speeds that the nodes have while all of them compute. The machines share the host's cores, so these speeds are measured.
 import { setTimeout as delay } from 'node:timers/promises';
 import { bringFiles, type LabMachine, labMachines } from '../lab-console.ts';
-import type { BalanceRow, JobsRun } from './table.ts';
+import { type BalanceRow, type JobsRun, type Way, ways } from './table.ts';
 
 export interface LabChoice {
   /** A farm whose lab is up. */
@@ -10,6 +10,7 @@ export interface LabChoice {
   /** Numbers of nodes to measure. */
   readonly sizes: readonly number[];
   readonly jobs: number;
+  readonly ways: readonly Way[];
   /** Seconds that a job takes on one node that is otherwise idle. */
   readonly work: number;
   /** The programs job.pl and jobs.sh. */
@@ -46,7 +47,8 @@ const block = 16;
 const place = '/run/bench-balance';
 
 /** Calls `found` with each row as soon as it is measured. Puts everything back, also when a step fails or `signal` ends the measurement. */
-export async function measureLab({ directory, sizes, jobs, work, programs: files, signal }: LabChoice, found: (row: BalanceRow) => void): Promise<void> {
+export async function measureLab(choice: LabChoice, found: (row: BalanceRow) => void): Promise<void> {
+  const { directory, sizes, work, programs: files, signal } = choice;
   const consoles = labMachines(directory, Math.max(...sizes));
   const { place: programs, remove } = await bringFiles(directory, 'bench-balance', files, consoles);
   const machines: Machine[] = [];
@@ -55,13 +57,15 @@ export async function measureLab({ directory, sizes, jobs, work, programs: files
     const [first] = machines;
     if (first === undefined) throw new Error('the lab has no machines');
     const lab = { machines, first, programs, signal };
+    if (choice.ways.includes('plain') && !/^ADOPT=(users|all)$/m.test(await first.on('cat /etc/openmosix/openmosix.config')))
+      throw new Error('plain programs are not adopted in this farm: write openmosix: { adopt: users } in its profile, or leave them out by --ways');
     await allows(lab, machines.length);
     // The first job of a node makes it read files from the server, which it has from then on.
     for (const { id } of machines) await first.on(`mosrun -${id} perl ${programs}/job.pl work 1 1`);
     await atRest(lab);
     const [alone = 0] = await speeds(lab, 1);
     const rounds = Math.round(alone * work);
-    for (const size of sizes) found(await measure(lab, size, jobs, rounds, alone));
+    for (const size of sizes) found(await measure(lab, size, choice, rounds, alone));
   } finally {
     // The lab may be gone. Only machines without flags have got into `machines`.
     await machines[0]?.on(`sh ${programs}/jobs.sh stop`).catch(() => {});
@@ -70,26 +74,23 @@ export async function measureLab({ directory, sizes, jobs, work, programs: files
   }
 }
 
-async function measure(lab: BalanceLab, size: number, jobs: number, rounds: number, alone: number): Promise<BalanceRow> {
+async function measure(lab: BalanceLab, size: number, { jobs, ways: wanted }: LabChoice, rounds: number, alone: number): Promise<BalanceRow> {
   const relative = (speeds: readonly number[]): readonly number[] => speeds.map((speed) => speed / alone);
-  const said = (what: string, { seconds, moves, failedMoves }: JobsRun): void => {
-    process.stderr.write(`${size} nodes, ${what}: ${seconds.toFixed(1)} s, ${moves.length} moves, and ${failedMoves} that failed\n`);
-  };
   await allows(lab, size);
   await atRest(lab);
   const before = await speeds(lab, size);
   process.stderr.write(`${size} nodes: each as fast as ${relative(before).map((speed) => speed.toFixed(2))} of the first alone\n`);
   await atRest(lab);
-  const balanced = await run(lab, jobs, rounds, '');
-  said('balanced', balanced);
-  await atRest(lab);
-  // With one node, mosrun -b has no choice.
-  const placed = size === 1 ? undefined : await run(lab, jobs, rounds, '-b');
-  if (placed !== undefined) said('mosrun -b', placed);
-  await atRest(lab);
+  const runs: JobsRun[] = [];
+  for (const way of wanted) {
+    const done = await run(lab, jobs, rounds, way);
+    process.stderr.write(`${size} nodes, ${way}: ${done.seconds.toFixed(1)} s, ${done.moves.length} moves, and ${done.failedMoves} that failed\n`);
+    runs.push(done);
+    await atRest(lab);
+  }
   const after = await speeds(lab, size);
   const sum = [...before, ...after].reduce((total, speed) => total + speed, 0) / 2;
-  return { size, jobs, rounds, before: relative(before), after: relative(after), ideal: (jobs * rounds) / sum, balanced, placed };
+  return { size, jobs, rounds, before: relative(before), after: relative(after), ideal: (jobs * rounds) / sum, runs };
 }
 
 /** Returns the machine's number in the map. Throws if the machine does not come up, or has flags from somebody, which the benchmark would undo. */
@@ -151,11 +152,11 @@ async function speeds({ machines, programs, signal }: BalanceLab, size: number):
   });
 }
 
-/** Runs the jobs, and verifies what they print. `option` is one of mosrun, or empty. */
-async function run({ machines, first, programs, signal }: BalanceLab, jobs: number, rounds: number, option: string): Promise<JobsRun> {
+/** Runs the jobs, and verifies what they print. */
+async function run({ machines, first, programs, signal }: BalanceLab, jobs: number, rounds: number, way: Way): Promise<JobsRun> {
   const journal = `journalctl -u farm-agent -o cat --no-pager --cursor-file=${place}.cursor`;
   for (const { on } of machines) await on(`rm -f ${place}.cursor; ${journal} -n 1 > /dev/null`);
-  await first.on(`rm -rf ${place}; (setsid sh ${programs}/jobs.sh begin ${jobs} ${rounds} ${option} > /dev/null 2>&1 < /dev/null &)`);
+  await first.on(`rm -rf ${place}; (setsid sh ${programs}/jobs.sh begin ${jobs} ${rounds} ${ways[way]} > /dev/null 2>&1 < /dev/null &)`);
   let over: RegExpExecArray | null = null;
   while (over === null) {
     await delay(5000, undefined, { signal });
@@ -174,7 +175,7 @@ async function run({ machines, first, programs, signal }: BalanceLab, jobs: numb
     [...text.matchAll(/^moved (\d+) (\d+) (\d+)$/gm)].map(([, to, total, frozen]) => ({ from, to: Number(to), total: Number(total), frozen: Number(frozen) })),
   );
   const failedMoves = news.flatMap(({ text }) => text.match(/^failed$/gm) ?? []).length;
-  return { seconds: Number(ended) - Number(began), moves, failedMoves };
+  return { way, seconds: Number(ended) - Number(began), moves, failedMoves };
 }
 
 /** Returns the number that job.pl prints for job `number`. */

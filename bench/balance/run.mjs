@@ -16,6 +16,7 @@ const { values } = parseArgs({
     lab: { type: 'string' }, // directory of a farm with `farm lab up 3 --memory 512`
     // The rest is for --lab.
     jobs: { type: 'string', default: '40' },
+    ways: { type: 'string', default: 'plain,mosrun,placed' }, // how the jobs are started; placed is mosrun -b
     work: { type: 'string', default: '8' }, // seconds that a job computes on a machine of its own
     minutes: { type: 'string', default: '40' },
     smoke: { type: 'boolean', default: false },
@@ -31,7 +32,9 @@ async function simulated(nodes) {
 
 async function inLab(directory) {
   const { measureLab } = /** @type {typeof import('./lab.ts')} */ (await import(await bundle('balance/lab')));
-  const { labTable } = /** @type {typeof import('./table.ts')} */ (await import(await bundle('balance/table')));
+  const { labTable, ways } = /** @type {typeof import('./table.ts')} */ (await import(await bundle('balance/table')));
+  const chosen = values.ways.split(',');
+  if (!chosen.every((way) => Object.hasOwn(ways, way))) throw new Error(`--ways takes some of ${Object.keys(ways).join()}, not ${values.ways}`);
   const results = fileURLToPath(new URL('../../.farm/bench', import.meta.url));
   const ended = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => ended.abort(new Error(`${signal}: ended before all was measured`)));
@@ -41,6 +44,7 @@ async function inLab(directory) {
     directory,
     sizes: (values.nodes ?? '1,2,3').split(',').map(Number),
     jobs: Number(values.jobs),
+    ways: chosen,
     work: Number(values.work),
     programs: Object.fromEntries(['job.pl', 'jobs.sh'].map((name) => [name, readFileSync(new URL(name, import.meta.url))])),
     signal: ended.signal,

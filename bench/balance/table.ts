@@ -1,7 +1,12 @@
 // Writes the measurements of a lab as a Markdown table.
 
+/** The words before a job's program, for each way to start it. A plain program has to be adopted. */
+export const ways = { plain: '', mosrun: 'mosrun', placed: 'mosrun -b' } as const;
+export type Way = keyof typeof ways;
+
 /** One run of all jobs. */
 export interface JobsRun {
+  readonly way: Way;
   /** From the begin of the first job to the end of the last one. */
   readonly seconds: number;
   /** `from` is a node's name, `to` a node's number. `total` and `frozen` are milliseconds: the whole move, and the time that the job stood still. */
@@ -20,42 +25,25 @@ export interface BalanceRow {
   readonly after: readonly number[];
   /** Seconds. */
   readonly ideal: number;
-  readonly balanced: JobsRun;
-  /** The run with mosrun -b; undefined on one node, which leaves no choice. */
-  readonly placed: JobsRun | undefined;
+  readonly runs: readonly JobsRun[];
 }
 
-const head = [
-  'nodes',
-  'as fast as',
-  'ideal, s',
-  'no balancing, s',
-  'balanced, s',
-  'over the ideal',
-  'moves',
-  'a move, s',
-  'stood still, s',
-  '`mosrun -b`, s',
-  'over the ideal',
-  'moves',
-];
+const head = ['nodes', 'as fast as', 'started by', 'ideal, s', 'took, s', 'over the ideal', 'moves', 'a move, s', 'stood still, s'];
 
 export function labTable(rows: readonly BalanceRow[]): string {
-  const alone = rows.find(({ size }) => size === 1)?.balanced.seconds;
-  const cells = [...rows]
-    .sort((a, b) => a.size - b.size)
-    .map(({ size, before, after, ideal, balanced, placed }) => [
+  const cells = rows.flatMap(({ size, before, after, ideal, runs }) =>
+    runs.map(({ way, seconds, moves }) => [
       size,
       (sum([...before, ...after]) / 2).toFixed(2),
+      way === 'plain' ? 'the shell' : `\`${ways[way]}\``,
       ideal.toFixed(0),
-      alone?.toFixed(0) ?? '',
-      balanced.seconds.toFixed(0),
-      over(balanced.seconds, ideal),
-      balanced.moves.length,
-      median(balanced.moves.map(({ total }) => total)),
-      median(balanced.moves.map(({ frozen }) => frozen)),
-      ...(placed === undefined ? ['', '', ''] : [placed.seconds.toFixed(0), over(placed.seconds, ideal), placed.moves.length]),
-    ]);
+      seconds.toFixed(0),
+      over(seconds, ideal),
+      moves.length,
+      median(moves.map(({ total }) => total)),
+      median(moves.map(({ frozen }) => frozen)),
+    ]),
+  );
   return [head, head.map(() => '---:'), ...cells].map((line) => `| ${line.join(' | ')} |\n`).join('');
 }
 
