@@ -85,3 +85,17 @@ test.each(lives.map((life, index) => [index + 1, life] as const))('program %i', 
   expect(await run(`${isWhole ? 'cmp said steps' : 'sort -ncu said'} && echo in order`)).toBe('in order\n');
   await expect.poll(nodes.leftovers, { timeout: 60_000 }).toEqual([]);
 });
+
+test('a node is lost: its guest ends as if it were killed, and a program on its way there runs on at home', { timeout: 240_000 }, async () => {
+  const [guest = '', staying = ''] = (await nodes.run('mktemp -d; mktemp -d')).split('\n');
+  const ended = [guest, staying].map((directory) => nodes.run(`cd ${directory}; { ${program} > said; } 2> /dev/null; echo $?`));
+  await nodes.run(`until [ -s ${guest}/pid -a -s ${staying}/pid ]; do sleep 0.02; done`);
+  expect(await nodes.run(`move $(cat ${guest}/pid) 2`)).toBe('done\n');
+  nodes.signalAgent(2, 'SIGSTOP');
+  await nodes.run(`ask $(cat ${staying}/pid) 2; sleep 1`);
+  await nodes.lose(2);
+  expect(await ended[0]).toBe('137\n');
+  await nodes.run(`touch ${staying}/go`);
+  expect(await ended[1]).toBe('5\n');
+  expect(await nodes.run(`cd ${staying}; seq $(wc -l < steps) | cmp - steps && cmp said steps && echo each step once`)).toBe('each step once\n');
+});

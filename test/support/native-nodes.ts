@@ -35,6 +35,8 @@ export interface NativeNodes {
   /** Ends an agent by a signal, with all that it has started as systemd does after SIGKILL, and starts the next one. */
   restart(node: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
   signalAgent(node: number, signal: NodeJS.Signals): void;
+  /** Kills all processes of a node at once, as a loss of power does. The node does not come back. */
+  lose(node: number): Promise<void>;
   /** Runs a program of this machine in the network of the nodes. */
   inNetwork(...words: readonly string[]): void;
   /** Returns the processor time that all processes of a node have used, in milliseconds. */
@@ -144,6 +146,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
       agents.set(node, await startAgent(node));
     },
     signalAgent: (node, signal) => void agentOf(node).kill(signal),
+    lose: (node) => new Cgroup(join(groups, String(node))).kill(),
     inNetwork: (...words) => void execFileSync('nsenter', ['--net', '--target', String(first), ...words]),
     cpuTime: (node) => new Cgroup(join(groups, String(node))).cpuTime(),
     async whenMade(name) {
