@@ -15,7 +15,7 @@ import { loggedIn } from './machine/people.ts';
 import { takePrecedence } from './machine/precedence.ts';
 import { hardware, openSampler } from './machine/sample.ts';
 import { followSpeed } from './machine/speed.ts';
-import { isUp, type SystemState, watchSystem } from './machine/system.ts';
+import { isStopping, isUp, type SystemState, watchSystem } from './machine/system.ts';
 import type { MapFile } from './membership/cluster-files.ts';
 import { type RunningDiscovery, startDiscovery } from './membership/discovery.ts';
 import { type FollowedMap, followKey, followMap } from './membership/followed.ts';
@@ -29,6 +29,7 @@ import { type Reporter, startReporter } from './reports/report.ts';
 import { orderTaker } from './reports/run-orders.ts';
 import { openState } from './settings/kept-state.ts';
 import { readNodeConfig } from './settings/openmosix-config.ts';
+import { sessionInstructions } from './settings/session-instructions.ts';
 import type { Settings } from './settings/settings.ts';
 import { type Status, serveStatus, statusMembers } from './status.ts';
 import { openDesk } from './tools/desk.ts';
@@ -41,6 +42,8 @@ export const agentVersion = '0.1.0';
 const farewellTimeout = 700;
 
 export interface Agent {
+  /** Sends the guests away if the machine is shutting down, and settles when they have gone. */
+  saveGuests(): Promise<void>;
   /** Says goodbye, keeps the streams of jobs for the next agent, and ends; within some seconds. */
   stop(): Promise<void>;
   /** Settles with the reason why the agent has to end. After `agent.restart`, a new start mends it: this node has got another id, or another map. */
@@ -121,7 +124,12 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
     log('info', 'agent.started', { name: settings.name, id: self.id, address: self.address, cluster: settings.cluster, nodes });
     const to = { server: settings.server, port: settings.serverPort };
     const incarnation = () => membership?.table.incarnation ?? 0;
-    const answered = orderTaker({ ...to, node: self.id, incarnation, keys: () => key.keys, hpc: settings.hpc?.mountPoint ?? '', log });
+    const takeOrders = orderTaker({ ...to, node: self.id, incarnation, keys: () => key.keys, hpc: settings.hpc?.mountPoint ?? '', log });
+    const takeCommon = sessionInstructions({ isAdopting: config.adopt !== 'off', log });
+    const answered = (body: string): void => {
+      takeOrders(body);
+      void takeCommon(body);
+    };
     reporter = startReporter({ ...to, interval: settings.reportInterval, report: () => currentReport(self), answered, log });
   } else {
     log('info', 'agent.apart', { name: settings.name, file: map.file.path });
@@ -238,6 +246,12 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
 
   return {
     failed,
+    async saveGuests() {
+      const migration = peers?.migration;
+      if (migration === undefined || guests() + migration.movableGuests() === 0 || !(await isStopping())) return;
+      migration.reconsiderGuests();
+      await way.clear(migration.movableGuests);
+    },
     async stop() {
       if (ending.signal.aborted) return;
       ending.abort();

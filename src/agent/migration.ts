@@ -89,6 +89,10 @@ export interface MigrationOptions {
 export interface Migration {
   readonly source: MigrationSource;
   guests: Moves['guests'];
+  /** Counts the guests that can leave and whose home still waits for them, with the jobs that are on their way here. */
+  movableGuests(): number;
+  /** Forgets what has kept guests here so far, because this is their last chance. */
+  reconsiderGuests(): void;
   reportedJobs(): readonly JobReported[];
   /** Returns the homes of the jobs that run here. */
   homes(): ReadonlySet<number>;
@@ -240,12 +244,18 @@ async function start(options: MigrationOptions): Promise<Migration> {
     },
   });
   const homes = () => new Set([...started.jobs.values()].map(({ job }) => job.spec.home));
+  const isAliveElsewhere = (node: number): boolean => node !== self.id && ['alive', 'suspect'].includes(table.members.get(node)?.state ?? '');
+  const savable = () => [...started.jobs.values()].filter(({ job }) => isAliveElsewhere(job.spec.home));
   const stopWatching = watchLost({ self: self.id, table, deputies, homes, homeLost: checkpoints.homeLost, link, now, log });
   log('info', 'migration.started', { criu: versions.criu, kernel: versions.kernel });
   void checkCriu(log);
   return {
     source: sourceOf(self.id, started, deputies, adoptions),
     guests: started.guests,
+    movableGuests: () => started.arriving() + savable().filter(({ obstacles }) => obstacles.length === 0).length,
+    reconsiderGuests() {
+      for (const hosted of savable()) Object.assign(hosted, { obstacles: [], restUntil: 0 }); // a look precedes each offer
+    },
     reportedJobs: () => started.homeJobs().slice(0, reportedJobsMax).map(reported),
     homes,
     async close() {

@@ -43,6 +43,7 @@ async function runDaemon(args: readonly string[], begun: () => void): Promise<vo
   for (;;) {
     const agent = await startAgent(readSettings(args), log).finally(begun);
     const failure = await Promise.race([stopped, agent.failed]);
+    if (failure === undefined) await agent.saveGuests();
     await agent.stop();
     if (failure === undefined) break;
     if (failure.code !== 'agent.restart') throw failure;

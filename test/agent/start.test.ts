@@ -16,7 +16,7 @@ beforeEach(() => {
   writeFileSync(join(place, 'farm-tools.mjs'), '');
   writeFileSync(join(place, 'node'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
   const moved = script.replaceAll('/usr/lib/farm', place).replaceAll('/run/farm', join(place, 'run')).replaceAll('/usr/bin/node', join(place, 'node'));
-  writeFileSync(join(place, 'start'), moved, { mode: 0o755 });
+  writeFileSync(join(place, 'start'), moved.replaceAll('/proc/self/autogroup', join(place, 'autogroup')), { mode: 0o755 });
   symlinkSync('start', join(place, 'mps'));
 });
 afterEach(() => rmSync(place, { recursive: true }));
@@ -33,6 +33,15 @@ test('a node without a snapshot starts the plain programs', () => {
   expect(start('start', 'farm-agent', 'status', '--json')).toBe('farm-agent.mjs status --json');
   expect(start('mps', 'ax')).toBe('farm-tools.mjs mps ax');
   expect(existsSync(join(place, 'run/snapshot-tried'))).toBe(false);
+});
+
+test('an agent that follows another one goes before the jobs at once, and the first one leaves the processor to the boot', () => {
+  writeFileSync(join(place, 'autogroup'), '0\n');
+  start('start', 'service');
+  expect(readFileSync(join(place, 'autogroup'), 'utf8')).toBe('0\n');
+  mkdirSync(join(place, 'run-agent/jobs'), { recursive: true });
+  start('start', 'service');
+  expect(readFileSync(join(place, 'autogroup'), 'utf8')).toBe('-20\n');
 });
 
 describe('a node with a snapshot', () => {

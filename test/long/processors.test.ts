@@ -1,5 +1,8 @@
 // Jobs between PCs of different age: n1 has the processor of 2007, without SSE4 and AVX, and n2 one of today.
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { parseDocument } from 'yaml';
 import { loadFarm } from '../../src/farm/config/config.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { farm, labOf, makeFarm, onConsole, until } from '../support/farm-under-test.ts';
@@ -8,18 +11,21 @@ let lab: Lab;
 beforeAll(async () => {
   const directory = makeFarm('processors-test');
   farm(directory, 'add-node', '52-54-00-AA-03-01', '52-54-00-AA-03-02');
+  const config = parseDocument(readFileSync(join(directory, 'farm.yaml'), 'utf8'));
+  config.setIn(['profiles', 'default', 'openmosix'], { adopt: 'users' });
+  writeFileSync(join(directory, 'farm.yaml'), String(config));
   const machines = loadFarm(directory).nodes.flatMap(({ name, mac }) =>
     mac === undefined ? [] : [{ name, mac, firmware: 'bios' as const, ...(name === 'n1' && { processor: 'core2duo' }) }],
   );
   lab = await labOf(directory, { machines });
   await until(directory, ['n1', 'n2'], ({ agent }) => agent?.takesJobs === true && agent.counts.alive === 1, 600);
-  await Promise.all(['n1', 'n2'].map((node) => on(node, 'until [ -e /hpc/info/self ]; do sleep 1; done')));
+  await Promise.all(['n1', 'n2'].map((node) => on(node, 'until [ -e /hpc/info/self ]; do sleep 1; done; mosctl stay')));
 });
 afterAll(() => lab?.down());
 
 /** A program that keeps glibc's copying, searching and mathematics busy, and checks them. When told, it starts another program in its own place. */
 const work = `perl -e 'until (-e "/run/enough") { $s = "ab" x 5000 . "c"; index($s, "c") == 10000 && abs(exp(log(7)) - 7) < 1e-9 or die; exec "sleep", 1000 if -e "/run/next" } print "right\\n"'`;
-const begin = (mosrun: string): string => `rm -f /run/enough /run/next; ${mosrun} -L ${work} > /run/said 2>&1 & P=$!; sleep 3`;
+const begin = (mosrun: string): string => `unset GLIBC_TUNABLES; rm -f /run/enough /run/next; ${mosrun} -L ${work} > /run/said 2>&1 & P=$!; sleep 3`;
 const finish = 'sleep 3; touch /run/enough; wait $P; echo $?; cat /run/said';
 const on = (node: string, line: string) => onConsole(lab, node, line, 300);
 
@@ -40,4 +46,28 @@ test('a job that has started a program on the newer PC stays there', async () =>
   await on('n1', `${begin('mosrun')}; migrate $P n2; touch /run/next`);
   await on('n2', 'until pgrep -xf "sleep 1000"; do sleep 1; done');
   expect(await on('n1', 'migrate $P home 2>&1; kill $P')).toMatch(/the processor here lacks/);
+});
+
+describe('a program of a session that has begun since the server knows both processors', () => {
+  /** Starts a program without mosrun, with the tunable that a new login gets. */
+  const inSession = (program: string): string =>
+    `rm -f /run/enough /run/next; until grep -q ^GLIBC_TUNABLES /etc/security/pam_env.conf; do sleep 1; done
+    unset GLIBC_TUNABLES; export GLIBC_TUNABLES="$(su root -c 'printenv GLIBC_TUNABLES')"; ${program} > /run/said 2>&1 & P=$!; sleep 3`;
+
+  test('goes from the newer PC to the older one without a word', async () => {
+    expect(await on('n2', `${inSession(work)}; migrate $P n1; sleep 3; cat /hpc/jobs/$P/where; migrate $P home; ${finish}`)).toBe('1\n0\nright');
+  });
+
+  test('comes home to the older PC with a program that it has started on the newer one', async () => {
+    await on('n1', `${inSession(work.replace('1000 if', '2000 if'))}; migrate $P n2; touch /run/next`);
+    await on('n2', 'until pgrep -xf "sleep 2000"; do sleep 1; done');
+    expect(await on('n1', 'migrate $P home 2>&1; sleep 1; cat /hpc/jobs/$P/where; kill $P')).toBe('0');
+  });
+
+  test.each([
+    ['asks the processor itself', `LD_PRELOAD=libzstd.so.1 ${work}`],
+    ["is not the distribution's", `cp /usr/bin/perl /root; /root/${work}`],
+  ])('stays on the newer PC if it %s', async (_, program) => {
+    expect(await on('n2', `${inSession(program)}; migrate $P n1 2>&1; ${finish}`)).toMatch(/^migrate: .*the processor here lacks .*\n0\nright$/s);
+  });
 });

@@ -1,4 +1,4 @@
-// Fork and forget, on three machines: programs that no mosrun has started spread by themselves, also from a closed home, and guests give way to people.
+// Fork and forget, on three machines: programs that no mosrun has started spread by themselves, also from a closed home, and guests give way to people and to a shutdown.
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -78,4 +78,17 @@ test('a program in a home of mode 700, which root may not enter, moves and write
   const home = join(three.home, 'ada');
   expect(['said', 'results/one'].map((name) => readFileSync(join(home, name), 'utf8'))).toEqual(['begun\nended\nstatus 3\n', 'of 1000\n']);
   expect(statSync(join(home, 'results', 'one'))).toMatchObject({ uid: 1000, gid: 1000 });
+});
+
+test('an agent knows the kernel of its node, not that of the machine that has built its image', async () => {
+  const [told, real] = (await n1('journalctl -u farm-agent -o cat | sed -n "s/^migration.started.* kernel=//p" | tail -n 1; uname -r')).split('\n');
+  expect(told).toBe(real);
+});
+
+test('a node that is shut down first sends its guests away', async () => {
+  await n1('rm -f /run/enough; loop > /run/loop.1 & P=$!; sleep 2; migrate $P n3; echo 1 > /hpc/jobs/$P/lock', 300);
+  expect(await n1('cat /hpc/jobs/$P/where')).toBe('3');
+  await three.on('n3', '(sleep 1; systemctl poweroff) &');
+  await expect.poll(() => n1('sleep 1; cat /hpc/jobs/$P/where'), patiently).not.toBe('3');
+  expect(await n1('touch /run/enough; wait $P; echo $?; cat /run/loop.1')).toBe('0\n2100000');
 });

@@ -120,7 +120,8 @@ export function checkpointMaker(options: MakingOptions): Making {
       await hosted.attached.delivered(positions);
       if (await store.isSuperseded(spec)) throw new FarmError('job.superseded', 'another node has made this job again');
       if (jobs.get(id) !== hosted) throw new FarmError('job.ended', 'it has ended meanwhile');
-      const { node, ...luggage } = { ...luggageOf(hosted, self, now()), checkpointed: 0, node: self };
+      // The features of the job's last offer say nothing of the code that it has now.
+      const { node, features: _, ...luggage } = { ...luggageOf(hosted, self, now()), checkpointed: 0, node: self };
       const made = await draft.publish({ spec, positions, luggage, node, versions: options.versions, at: wall() });
       await tellHome(made);
       log('info', 'checkpoint.made', { job: id, number: made.number, bytes: made.bytes, ms: Math.round(now() - began), frozen: Math.round(stood) });

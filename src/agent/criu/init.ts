@@ -148,7 +148,7 @@ export function startScript(spec: JobSpec): string {
   return [
     `umask ${spec.umask.toString(8).padStart(4, '0')}`,
     `cd -P ${place} 2>/dev/null || { echo "mosrun: "${place}": there is no such directory, or it may not be entered" >&2; exit 126; }`,
-    'unset PATH PWD OLDPWD',
+    'unset PATH PWD OLDPWD GLIBC_TUNABLES',
     ...plain.map((entry) => `export ${entry.slice(0, entry.indexOf('='))}=${quoted(entry.slice(entry.indexOf('=') + 1))}`),
     `exec ${command}`,
   ].join('\n');

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { Readable, Writable } from 'node:stream';
 import { FarmError } from '../../base/errors.ts';
-import { portableTunables } from '../job/versions.ts';
+import { portableTunables } from '../../cluster/instructions.ts';
 import { equal, hurried, setPrecedence } from '../machine/precedence.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import { mountSources, type Place, type Places, spawned, systemPath } from './body.ts';
@@ -25,9 +25,7 @@ export interface Beginning {
 /** Returns the beginning of a job that starts its program anew. */
 export function freshBeginning(spec: JobSpec): Beginning {
   const { environment, shell } = scriptEnvironment(startScript(spec));
-  // The job's first process and its terminal move with it, so they have to be portable too.
-  const tunables = spec.portable && { GLIBC_TUNABLES: portableTunables };
-  return { main: mainScript, words: [...leadingWords(spec), ...shell], environment: { ...environment, ...tunables }, fds: [] };
+  return { main: mainScript, words: [...leadingWords(spec), ...shell], environment, fds: [] };
 }
 
 /** Returns the process id of the first process. Throws FarmError `job.start`; only processes in the job's cgroup can be left then. */
@@ -39,7 +37,8 @@ export async function launch(places: Places, spec: JobSpec, { directory, cgroup 
   const errors = ends.errors ?? ends.output;
   const maker = spawn('perl', [...init, ...words], {
     stdio: [ends.input.reader, ends.output.writer, errors.writer, ends.status.writer, 'pipe', ...beginning.fds],
-    env: { PATH: systemPath, FARM_MAIN: beginning.main, ...beginning.environment },
+    // The first process and the job's terminal move with the job, so they must not keep it from an older processor.
+    env: { PATH: systemPath, GLIBC_TUNABLES: portableTunables, FARM_MAIN: beginning.main, ...beginning.environment },
     cwd: '/',
     detached: true,
   });

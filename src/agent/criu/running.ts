@@ -15,6 +15,7 @@ import { InputPipe, lyingIn, OutputPipe } from '../streams/pipes.ts';
 import { type Body, endProcess, type Places, removePlace } from './body.ts';
 import { Dumps } from './dumps.ts';
 import type { Sides } from './holder.ts';
+import { instructionsOf } from './instructions.ts';
 import { imagesIn, lineOf } from './job-directory.ts';
 import { writeRecord } from './job-record.ts';
 import { codeOf, type ProcessStat, parseMemory, parseProcessStat, recipients, textNow } from './processes.ts';
@@ -107,6 +108,12 @@ export class Job implements RunningJob {
       .pidsIfThere()
       .map(codeOf)
       .some((code) => code !== undefined && !this.restoredCode.has(code));
+  }
+
+  async instructions(): Promise<readonly string[] | undefined> {
+    // Without the tunable, only the scripts that start the program could be seen here.
+    const mayHaveTunable = this.spec.adopted || this.spec.environment.some((entry) => entry.startsWith('GLIBC_TUNABLES='));
+    return mayHaveTunable ? await instructionsOf(this.body.cgroup.pids()) : undefined;
   }
 
   giveWay(isOn: boolean): void {

@@ -1,7 +1,7 @@
 // Describes a new job, from what the kernel says of its mosrun process, proc(5), and what its node adds.
 import { readFile } from 'node:fs/promises';
+import { portableTunables } from '../../cluster/instructions.ts';
 import type { JobId } from '../../cluster/job-id.ts';
-import { portableTunables } from '../job/versions.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import type { Caller } from './caller.ts';
 import type { Run } from './mosrun-options.ts';

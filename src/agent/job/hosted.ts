@@ -37,10 +37,13 @@ export interface Hosted {
   left: readonly { readonly node: number; readonly at: number }[];
   wishes: Luggage['wishes'];
   recalled: boolean;
-  /** The features of the processor that the job had seen when it came, if this one has more. */
+  /** The features of a processor that the job's programs have seen, if this one has more. They hold until the job has new code. */
   fewerFeatures: readonly string[] | undefined;
-  /** The features that the job was said to need when it was last offered. */
+  /** The instructions that the job's code could use at the last look, if those are not all of this processor. */
+  instructions: readonly string[] | undefined;
+  /** The features that the job was said to need when it was last offered. `isOfferNarrow`: they are fewer than this processor has, by the agent's own word. */
   offeredFeatures: readonly string[] | undefined;
+  isOfferNarrow: boolean;
   obstacles: readonly Obstacle[];
   obstaclesAt: number;
   /** Id of the node to which the job is moving now. */
@@ -61,7 +64,7 @@ export function hostedFrom(job: RunningJob, attached: Attached, luggage: Luggage
   return {
     ...{ job, attached, since: now, usedBefore: used, usedHere: 0, waitedHere: 0, memory: 0, processes: 1, cpu, dirtyRate, calls, moves, wishes, recalled },
     left: left.map(({ node, ago }) => ({ node, at: now - ago })),
-    ...{ fewerFeatures: undefined, offeredFeatures: undefined },
+    ...{ fewerFeatures: undefined, instructions: undefined, offeredFeatures: undefined, isOfferNarrow: false },
     // A new job counts as one that computes, so that forty that begin at once do not all begin here.
     samples: moves === 0 ? 1 : samplesFull,
     ...{ obstacles: [], obstaclesAt: Number.NEGATIVE_INFINITY, goingTo: undefined, attempts: 0, failures: 0, failure: undefined, restUntil: 0 },
@@ -86,15 +89,28 @@ export function luggageOf(hosted: Hosted, self: number, now: number): Luggage {
   return { ...here, moves: here.moves + 1, used: here.used + hosted.usedHere, left, recalled: false, features: hosted.offeredFeatures };
 }
 
-/** Returns the features that a processor needs for this job: all that its programs could see when they began. `own`: those of this node. */
-export function neededFeatures({ job, fewerFeatures }: Hosted, own: readonly string[]): readonly string[] {
-  if (job.spec.portable) return [];
-  return fewerFeatures === undefined || job.hasNewCode() ? own : fewerFeatures;
+/** Notes the features that a processor needs for this job: all that its programs could see when they began. `own`: those of this node. */
+export function noteOffer(hosted: Hosted, own: readonly string[]): void {
+  const fewer = featuresOfArrival(hosted) ?? hosted.instructions;
+  hosted.offeredFeatures = hosted.job.spec.portable ? [] : (fewer ?? own);
+  hosted.isOfferNarrow = !hosted.job.spec.portable && fewer !== undefined;
 }
 
-/** Returns true if the job was offered as one that needs less than this processor has, and has started something since. */
-export function hasOutgrownOffer({ job, fewerFeatures, offeredFeatures }: Hosted): boolean {
-  return fewerFeatures !== undefined && offeredFeatures === fewerFeatures && job.hasNewCode();
+/** Returns the features with which the job has come from an older processor, as long as it has started nothing here. */
+function featuresOfArrival({ job, fewerFeatures }: Hosted): readonly string[] | undefined {
+  return fewerFeatures === undefined || job.hasNewCode() ? undefined : fewerFeatures;
+}
+
+/** Asks the engine which instructions the job's code can use. After an error, as for a process that has just ended, that may be any. */
+async function instructionsNow({ job }: Hosted): Promise<readonly string[] | undefined> {
+  return await job.instructions?.().catch(() => undefined);
+}
+
+/** Returns true if a frozen job was offered as one that needs less than this processor has, and may need more by now. */
+export async function hasOutgrownOffer(hosted: Hosted): Promise<boolean> {
+  if (!hosted.isOfferNarrow) return false;
+  const needed = featuresOfArrival(hosted) ?? (await instructionsNow(hosted));
+  return needed === undefined || needed.some((feature) => !hosted.offeredFeatures?.includes(feature));
 }
 
 /** Writes the job's luggage down for the next agent. To be called when the job's user wants something else. */
@@ -153,11 +169,12 @@ export function stayed(hosted: Hosted, why: string, begun: boolean, now: number)
   hosted.restUntil = now + Math.min(retryMax, retryFirst * 2 ** (hosted.failures - 1));
 }
 
-/** Asks the engine again what holds the job here. An engine that cannot say is an obstacle, too. */
+/** Asks the engine again what holds the job here, and which instructions it needs elsewhere. An engine that cannot say is an obstacle, too. */
 export async function lookAtObstacles(hosted: Hosted, now: number): Promise<readonly Obstacle[]> {
   hosted.obstaclesAt = now;
   try {
     hosted.obstacles = await hosted.job.obstacles();
+    hosted.instructions = hosted.job.spec.portable ? undefined : await instructionsNow(hosted);
   } catch (error) {
     hosted.obstacles = [{ code: 'unknown', message: `it cannot be seen what it uses: ${sentence(error)}`, remedy: 'see journalctl -u farm-agent' }];
   }

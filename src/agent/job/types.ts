@@ -36,6 +36,8 @@ export interface RunningJob {
   usage(): Promise<Usage>;
   /** Returns true if a program or a library of the job was started on this node, and so may use all instructions of this processor. */
   hasNewCode(): boolean;
+  /** Returns the instructions that the job's present code may use beyond those of every x86-64. Returns undefined, or is absent, if that may use any. */
+  instructions?(): Promise<readonly string[] | undefined>;
   /** Lets all other programs of the node go first, or ends that. */
   giveWay(isOn: boolean): void;
   obstacles(): Promise<readonly Obstacle[]>;

@@ -2,8 +2,7 @@
 // These are the kernel, the processor's instructions, criu and the agent: criu.org/Simple_TCP_pair and criu's cpuinfo images. criu itself restores across
 // kernels of one series at most.
 import { readFile } from 'node:fs/promises';
-import { release } from 'node:os';
-import { systemCode } from '../../base/errors.ts';
+import { readKernelFile } from '../machine/share.ts';
 import type { Versions } from '../messages/luggage.ts';
 
 /**
@@ -28,7 +27,7 @@ export function lacking(features: readonly string[], needed: readonly string[]):
  * agent of another version too; otherwise an update would leave it abroad.
  */
 export function mismatch(here: Versions, there: Versions, isHome = false): string | undefined {
-  if (here.kernel !== there.kernel) return `kernel ${here.kernel} here, ${there.kernel} there`;
+  if (here.kernel !== there.kernel && !(isHome && isSameImage(here, there))) return `kernel ${here.kernel} here, ${there.kernel} there`;
   if (here.criu !== there.criu) return here.criu === '' ? 'no criu here' : `criu ${here.criu} here, ${there.criu === '' ? 'none' : there.criu} there`;
   const missing = lacking(here.features, there.features);
   if (missing.length > 0) return `the processor here lacks ${missing.slice(0, 5).join(', ')}${missing.length > 5 ? ` and ${missing.length - 5} more` : ''}`;
@@ -36,24 +35,20 @@ export function mismatch(here: Versions, there: Versions, isHome = false): strin
   return undefined;
 }
 
-/** Instructions beyond the first x86-64 that glibc chooses by itself, by its names for them: the manual of glibc, "Hardware Capability Tunables". */
-const glibcChooses = 'SSSE3 SSE4_1 SSE4_2 POPCNT AVX AVX2 FMA FMA4 BMI1 BMI2 LZCNT MOVBE RTM XSAVE XSAVEC AVX512F AVX512CD AVX512BW AVX512DQ AVX512VL';
-
-/** The value of GLIBC_TUNABLES under which the C library uses only the instructions of every x86-64: for mosrun --portable. */
-export const portableTunables: string = `glibc.cpu.hwcaps=${glibcChooses.replace(/(\w+) ?/g, '-$1,')}-AVX_Fast_Unaligned_Load`;
+/** Returns true if both have booted one image, and so one kernel. Some earlier agents named the kernel of the machine that had built the image. */
+export function isSameImage(one: Versions, other: Versions): boolean {
+  return one.image !== '' && one.image === other.image;
+}
 
 /** Returns the versions of this machine. `criu`: the words of `criu --version`. */
 export async function ownVersions(agent: string, criu: string, image: string): Promise<Versions> {
-  return { agent, kernel: release(), criu, image, features: parseFeatures(await cpuinfo()) };
+  // In a startup snapshot, os.release() is that of the machine that has built the image.
+  const kernel = (await readFile('/proc/sys/kernel/osrelease', 'latin1')).trim();
+  return { agent, kernel, criu, image, features: ownFeatures() };
 }
 
-async function cpuinfo(): Promise<string> {
-  try {
-    return await readFile('/proc/cpuinfo', 'latin1');
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return '';
-    throw error;
-  }
+export function ownFeatures(): readonly string[] {
+  return parseFeatures(readKernelFile('/proc/cpuinfo') ?? '');
 }
 
 export function parseFeatures(text: string): readonly string[] {

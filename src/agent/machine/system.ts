@@ -50,6 +50,11 @@ export function watchSystem(onState: (state: SystemState) => void, signal: Abort
   void ask(['--wait'], 0).then(tell);
 }
 
+/** Returns true if systemd is shutting the machine down, or booting it anew. */
+export async function isStopping(): Promise<boolean> {
+  return (await systemState([], new AbortController().signal, answerTimeout)) === 'stopping';
+}
+
 /** Returns OpenRC's state in the words of systemd. */
 export function openrcState(directory = openrc): SystemState {
   const level = readFileSync(`${directory}/softlevel`, 'utf8').trim();

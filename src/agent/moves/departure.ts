@@ -149,7 +149,7 @@ export function depart(options: DepartureOptions): Departure {
       }),
     );
     passed('dump');
-    if (hasOutgrownOffer(hosted)) throw new FarmError('job.immovable', 'it has just started a program, which may use all instructions of this processor');
+    if (await hasOutgrownOffer(hosted)) throw new FarmError('job.immovable', 'it has just started a program, which may use all instructions of this processor');
     await fault('detach', id);
     goOn();
     detached = true;

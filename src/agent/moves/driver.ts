@@ -6,7 +6,7 @@ import type { UnderWay } from '../../cluster/balancing/balance.ts';
 import { advance, busyWith, type MoveEffect, type MoveEvent, type MoveId, type MoveMessage, noMoves } from '../../cluster/balancing/handshake.ts';
 import type { Offered, RefusalReason } from '../../cluster/balancing/job-admission.ts';
 import type { JobId } from '../../cluster/job-id.ts';
-import { type HostedJobs, hostedFrom, neededFeatures, stayed, writeDown } from '../job/hosted.ts';
+import { type HostedJobs, hostedFrom, noteOffer, stayed, writeDown } from '../job/hosted.ts';
 import type { Attach, Attached, JobEngine, RunningJob } from '../job/types.ts';
 import { lacking, mismatch } from '../job/versions.ts';
 import { answer, ask, type Link } from '../link/link.ts';
@@ -250,7 +250,7 @@ export function openDriver(options: DriverOptions): Driver {
       const hosted = jobs.get(offered.job.id);
       if (hosted === undefined || hosted.goingTo !== undefined || hosted.checkpoint.isBusy || busyWith(moves, to) || to === self) return false;
       hosted.goingTo = to;
-      hosted.offeredFeatures = neededFeatures(hosted, options.versions.features);
+      noteOffer(hosted, options.versions.features);
       log('info', 'move.offered', { job: offered.job.id, to, reason: offered.reason });
       apply({ kind: 'offer', to, offered });
       options.onChange(offered.job.id);

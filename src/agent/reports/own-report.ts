@@ -1,8 +1,10 @@
 // Composes the reports of this node to the server: its own state, and what it knows of the other members.
 import type { Measures } from '../../cluster/entry.ts';
+import { choicesIn } from '../../cluster/instructions.ts';
 import type { MemberTable } from '../../cluster/members.ts';
 import { reportMembers, reportSeen } from '../../cluster/reported.ts';
 import type { AgentReport } from '../../cluster/server-messages/report.ts';
+import { ownFeatures } from '../job/versions.ts';
 import { ownHardware } from '../machine/hardware.ts';
 import { uptime } from '../machine/sample.ts';
 
@@ -16,11 +18,12 @@ export type OwnPart = Pick<
 export function reportComposer(now: () => number): (own: OwnPart, measures: Measures | undefined, table: MemberTable) => AgentReport {
   let lastSeen = 0;
   const hardware = ownHardware();
+  const instructions = process.arch === 'x64' && { instructions: choicesIn(ownFeatures()) };
   return (own, measures, table) => {
     const { free = 0, total = 0 } = measures?.memory ?? {};
     const seen = reportSeen(table, lastSeen, now());
     lastSeen = seen.length > 1 ? (seen.at(-1)?.id ?? 0) : 0;
-    const machine = { load: measures?.load ?? 0, memory: { total, available: free }, uptime: uptime(), hardware };
+    const machine = { load: measures?.load ?? 0, memory: { total, available: free }, uptime: uptime(), hardware, ...instructions };
     return { ...own, ...machine, incarnation: table.incarnation, ...reportMembers(table, now()), seen };
   };
 }

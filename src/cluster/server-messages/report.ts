@@ -1,6 +1,7 @@
 // The report of a node's agent to the server: JSON in the body of POST /agent/report.
-import { amount, type Fields, fields, flag, list, oneOf, perhaps, present, whole, wholes, word } from '../../base/fields.ts';
+import { amount, type Fields, fields, flag, list, oneOf, perhaps, present, texts, whole, wholes, word } from '../../base/fields.ts';
 import type { Facts } from '../entry.ts';
+import { choicesIn } from '../instructions.ts';
 import { nodeIdMax } from '../map/map.ts';
 import { type MemberState, memberStates } from '../members.ts';
 import { cpusMax, type Hardware, readFacts, readHardware, versionForm } from './facts.ts';
@@ -27,6 +28,9 @@ export const failedUnitsMax = 16;
 /** Most people, and most jobs, that a report names. */
 export const peopleMax = 32;
 export const reportedJobsMax = 200;
+
+/** Most instructions that a report names. */
+const instructionsMax = 200;
 
 /** The name of a unit, as systemd.unit(5) has it: nothing that a terminal would take for more than text. */
 export const unitForm: RegExp = /^[\w:.@\\-]{1,255}$/;
@@ -81,6 +85,8 @@ export interface AgentReport {
   readonly jobs?: readonly JobReported[];
   /** Processors and memory, for the batch queue. Older agents do not tell them. */
   readonly hardware?: Hardware;
+  /** The processor's instructions among which the C library chooses. Older agents, and those of other machines than x86-64, do not tell them. */
+  readonly instructions?: readonly string[];
   /** Seconds since the kernel started. */
   readonly uptime: number;
   /** The other nodes of the map: how many are in each state. */
@@ -123,6 +129,7 @@ export function readReport(value: unknown): AgentReport {
     ...present({ linkSpeed: perhaps(from, 'linkSpeed', whole) }),
     ...present({ people: perhaps(from, 'people', (all, name) => wholes(all, name, peopleMax, 0, 2 ** 32)) }),
     ...present({ hardware: perhaps(from, 'hardware', (all, name) => readHardware(all.get(name))) }),
+    ...present({ instructions: perhaps(from, 'instructions', (all, name) => choicesIn(texts(all, name, instructionsMax))) }),
     ...present({ jobs: perhaps(from, 'jobs', (all, name) => list(all, name, reportedJobsMax, readReported)) }),
   };
 }

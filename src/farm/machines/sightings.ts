@@ -7,6 +7,7 @@ import { readJson } from '../../base/fields.ts';
 import type { Log } from '../../base/log.ts';
 import type { HttpAnswer } from '../../boot/http/answers.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
+import { commonLine } from '../../cluster/instructions.ts';
 import { orderKey } from '../../cluster/key.ts';
 import { decodeResults } from '../../cluster/server-messages/orders.ts';
 import { type AgentReport, readReport, slowLink } from '../../cluster/server-messages/report.ts';
@@ -17,6 +18,7 @@ import type { Node } from '../config/farm.ts';
 import type { LiveFarm } from '../published/live.ts';
 import { nodesKey } from '../published/values.ts';
 import { ClusterView } from './cluster-view.ts';
+import { CommonInstructions } from './common-instructions.ts';
 import { LastCards } from './last-cards.ts';
 import { Observatory } from './observatory.ts';
 import { type BootStage, beginsBoot, type SeenMachine } from './observed.ts';
@@ -51,6 +53,7 @@ export class Sightings {
   private readonly observatory: Observatory;
   private readonly reports = new Map<string, AgentReport>();
   private readonly cluster = new ClusterView();
+  private readonly instructions = new CommonInstructions();
   private readonly orderKey: Buffer;
   private readonly cards: LastCards;
 
@@ -141,7 +144,14 @@ export class Sightings {
     this.reached(address, report.stage, systemText(report));
     if (before !== report.stage) this.log('info', 'node.stage', { node: node.name, stage: report.stage, detail: report.system });
     if (report.takesJobs === true && !tookJobs) this.log('info', 'node.takes-jobs', { node: node.name });
-    return { kind: 'text', text: this.orders.body(node.id, report.incarnation) ?? 'noted\n' };
+    return { kind: 'text', text: this.orders.body(node.id, report.incarnation) ?? `noted\n${this.commonFor(report)}` };
+  }
+
+  /** Returns the line that tells a node the instructions that all nodes with jobs have. An agent that names none is told nothing. */
+  private commonFor({ name, instructions, takesJobs }: AgentReport): string {
+    if (instructions === undefined) return '';
+    if (takesJobs === true) this.instructions.take(name, instructions);
+    return commonLine(this.instructions.common((node) => this.live.published.byName.has(node)));
   }
 
   /** Takes the results of the orders that a node's agent has carried out. */

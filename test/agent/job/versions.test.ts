@@ -21,6 +21,12 @@ describe('a job that another node has frozen', () => {
     expect(mismatch(versions, { ...versions, agent: '0.2.0' }, true)).toBeUndefined();
   });
 
+  test('a job comes home from an agent of the same image that names another kernel, and from no other image', () => {
+    const here = { ...versions, image: '/debian-13/1' };
+    expect(mismatch(here, { ...here, kernel: '7.3' }, true)).toBeUndefined();
+    expect(mismatch(here, { ...here, kernel: '7.3', image: '/debian-13/2' }, true)).toMatch(/^kernel .* here, 7.3 there$/);
+  });
+
   test('the flags of the first processor are read', () => {
     expect(parseFeatures('processor\t: 0\nflags\t\t: fpu sse sse2\nbugs\t\t:\n')).toEqual(['fpu', 'sse', 'sse2']);
     expect(parseFeatures('')).toEqual([]);

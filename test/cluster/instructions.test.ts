@@ -1,0 +1,73 @@
+// The instructions that all nodes have: how the server finds them, how sessions get them, and how a job's are read back.
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, test } from 'vitest';
+import { sessionInstructions } from '../../src/agent/settings/session-instructions.ts';
+import { allowedBy, commonIn, commonLine, portableTunables, tunablesFor } from '../../src/cluster/instructions.ts';
+import { CommonInstructions } from '../../src/farm/machines/common-instructions.ts';
+
+describe('the tunable', () => {
+  test('hides what is not allowed, by the names of glibc', () => {
+    expect(tunablesFor(['ssse3', 'avx2'])).toMatch(/^glibc\.cpu\.hwcaps=-SSE4_1,.*-AVX,-FMA,.*-LZCNT,.*-AVX512VL$/);
+    expect(portableTunables).toMatch(/=-SSSE3,.*-AVX2,.*-AVX_Fast_Unaligned_Load$/);
+  });
+
+  test.each([
+    ['alone', tunablesFor(['ssse3', 'abm']), ['ssse3', 'abm']],
+    ['behind others', `glibc.cpu.hwcaps=-AVX:${portableTunables}:glibc.malloc.check=3`, []],
+    ['not before another value', `${portableTunables}:glibc.cpu.hwcaps=-ERMS`, undefined],
+    ['not with further words', `${portableTunables},AVX2`, undefined],
+    ['not where it is absent', 'glibc.malloc.check=3', undefined],
+  ])('is read back %s', (_, text, allowed) => {
+    expect(allowedBy(text)).toEqual(allowed);
+  });
+});
+
+describe('the server', () => {
+  const isNode = (name: string): boolean => name !== 'removed';
+  const commonOf = (...reports: readonly (readonly [string, string])[]) => {
+    const all = new CommonInstructions();
+    for (const [node, instructions] of reports) all.take(node, instructions.split(' ').filter(Boolean));
+    return commonIn(`noted\n${commonLine(all.common(isNode))}`);
+  };
+
+  test('tells what all processors have', () => {
+    expect(commonOf(['n1', 'ssse3 avx fma4'], ['n2', 'ssse3 avx avx2'])).toEqual(['ssse3', 'avx']);
+    expect(commonOf(['n1', ''], ['n2', 'ssse3'])).toEqual([]);
+  });
+
+  test('limits nothing for equal processors, a removed node, or a processor that was exchanged', () => {
+    expect(commonOf(['n1', 'avx'], ['n2', 'avx'])).toBe('all');
+    expect(commonOf(['n1', 'avx'], ['removed', ''])).toBe('all');
+    expect(commonOf(['n1', 'avx'], ['n2', ''], ['n2', 'avx'])).toBe('all');
+  });
+});
+
+describe("a node's pam_env.conf", () => {
+  const directory = mkdtempSync(join(tmpdir(), 'farm-sessions-'));
+  const path = join(directory, 'pam_env.conf');
+  const own = '# Gr\xfc\xdfe\nPAGER DEFAULT=less';
+  const text = () => readFileSync(path, 'latin1');
+  const agent = (isAdopting: boolean) => sessionInstructions({ isAdopting, path, log() {} });
+  afterAll(() => rmSync(directory, { recursive: true }));
+
+  test('has one line while processors differ, and keeps all others', async () => {
+    writeFileSync(path, own, 'latin1');
+    await agent(true)(commonLine([]));
+    const next = agent(true);
+    await next(commonLine(['ssse3']));
+    await next('noted\n');
+    expect(text().replace(/^#.*\n/, '')).toBe(`GLIBC_TUNABLES DEFAULT=${tunablesFor(['ssse3'])}\n${own}`);
+    await next(commonLine('all'));
+    expect(text()).toBe(own);
+  });
+
+  test('is not written if processors are equal, or nothing is adopted', async () => {
+    writeFileSync(path, own, 'latin1');
+    const { ino } = statSync(path);
+    await agent(true)(commonLine('all'));
+    await agent(false)(commonLine([]));
+    expect([text(), statSync(path).ino]).toEqual([own, ino]);
+  });
+});
