@@ -36,6 +36,14 @@ describe('an adopted program', { timeout: limit }, () => {
     expect(said).toBe('done\ndone\ndone\nps is the same\n"node":2,"atHome":false,"moves":3\npid same\nstatus 7\n');
   });
 
+  test('keeps its nice value, as a copy and as a deputy, also if its adoption fails', async () => {
+    const program = (line: string) => `nice -n 5 perl -e '${line} print getpriority(0, 0), "\\n"' $PWD/go`;
+    const unfit = 'open P, ">pid"; print P $$; chdir "/sys/fs/cgroup"; close P; select undef, undef, undef, 0.02 until -e $ARGV[0];';
+    const look = 'ps -o ni= -p $P | tr -d " "; touch go; wait $P';
+    expect(await run(`${program(pause)} & moved 2; ${look}`)).toBe('done\n5\n5\n');
+    expect(await run(`${program(unfit)} & until [ -s pid ]; do sleep 0.02; done; moved 2; ${look}`)).toMatch(/^failed: the job cannot be made.*\n5\n5\n$/);
+  });
+
   test('gets signals, and its parent sees it die by one', async () => {
     const said = await run(`perl -e '$| = 1; $SIG{USR1} = $SIG{NUM40} = sub { print "got $_[0]\\n"; open G, ">$_[0]" }; ${pause}' & moved 2
       for name in USR1 40; do kill -$name $P; until [ -e $name -o -e NUM$name ]; do sleep 0.02; done; done; kill -SEGV $P; wait $P 2>/dev/null; echo status $?`);

@@ -4,7 +4,7 @@ import { closeSync, constants, existsSync, openSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FarmError, sentence, systemCode } from '../../base/errors.ts';
-import { fields, readJson, text } from '../../base/fields.ts';
+import { fields, perhaps, readJson, signed, text, whole } from '../../base/fields.ts';
 import type { Log } from '../../base/log.ts';
 import { run } from '../../base/processes.ts';
 import { isJobId, type JobId } from '../../cluster/job-id.ts';
@@ -17,6 +17,7 @@ import type { Ends } from '../criu/holder.ts';
 import { forgetRecord } from '../criu/job-record.ts';
 import { launch } from '../criu/launch.ts';
 import { forgetSession, mendImages } from '../criu/mending.ts';
+import { statOf } from '../criu/processes.ts';
 import { checkSameFiles } from '../criu/same-files.ts';
 import { letSleepOn, sleepersOf } from '../criu/sleepers.ts';
 import { deputyOf } from '../home/specification.ts';
@@ -25,6 +26,7 @@ import type { JobSpec } from '../messages/job-spec.ts';
 import { type Channel, channelWord } from './channels.ts';
 import { deputyScript } from './deputy-script.ts';
 import { cgroupsTop, holdTree, releaseTree } from './holding.ts';
+import { commonNice, hurriedNice, renice } from './hurrying.ts';
 import { injectScript } from './inject-script.ts';
 import { numbersIn, treeOf } from './plain-process.ts';
 import { relayScript, standingScript } from './relay-script.ts';
@@ -35,6 +37,13 @@ export interface AdoptOptions {
   /** The directory in which the deputies of adopted programs have their FIFOs. Only root may write it. */
   readonly deputies: string;
   readonly log: Log;
+}
+
+/** The facts by which a program goes on as it was. `origin`: its cgroup. `start` and `nice`: its start time and its own nice value, once it is hurried. */
+interface Origin {
+  readonly origin: string;
+  readonly start?: number | undefined;
+  readonly nice?: number | undefined;
 }
 
 /** Files in the directory of a job that is being made: where its program came from, and that the deputy is in place. */
@@ -52,25 +61,30 @@ export async function adopt(spec: JobSpec, start: number, copied: () => void, op
   const origin = join(cgroupsTop(), checkTree(pid, start)[0].cgroup);
   const held = heldIn(origin, spec.id);
   let channels: readonly Channel[] = [];
+  let nice: number | undefined;
 
   const copy = async (place: Place, ends: Ends): Promise<number> => {
     await makeDeputyFiles(options.deputies, spec);
-    await writeFile(join(place.directory, `${originName}.new`), JSON.stringify({ origin }));
-    await rename(join(place.directory, `${originName}.new`), join(place.directory, originName));
+    await writeOrigin(place, { origin });
     const before = sleepersOf(treeOf(pid).flatMap((each) => numbersIn(`/proc/${each}/task`)));
     await holdTree(pid, held);
     channels = await survey(checkTree(pid, start, held));
+    nice = commonNice(held.threads());
+    await writeOrigin(place, { origin, start, nice });
+    if (nice !== undefined) renice(held.threads(), hurriedNice);
     const images = join(place.directory, 'images');
     const sleepers = sleepersOf(held.threads(), before);
     await dump(spec, held, images, channels, helpersOf(places, spec.id)).finally(() => letSleepOn(sleepers));
     await mendImages(images, sleepers);
     const first = await restore(places, spec, place, ends, images, channels);
+    const threads = place.cgroup.threads().filter((thread) => thread !== first);
+    if (nice !== undefined) renice(threads, nice);
     await rm(images, { recursive: true });
     return first;
   };
   const replace = async ({ directory, cgroup }: Place): Promise<void> => {
     copied();
-    const deputy = ['/usr/bin/perl', scriptIn(options.deputies), options.deputies, ...channels.map(channelWord)];
+    const deputy = ['/usr/bin/perl', scriptIn(options.deputies), options.deputies, String(nice ?? ''), ...channels.map(channelWord)];
     const words = ['-e', injectScript, '--', String(pid), origin, join(directory, doneName), channels.map(({ fd }) => fd).join(','), ...deputy];
     await apart(helpersOf(places, spec.id), 'perl', words).catch((error: unknown) => {
       throw new FarmError('process.immovable', `no deputy can take its place: ${sentence(error).split('\n').at(-1)?.trim()}`, 'say it again', error);
@@ -84,13 +98,23 @@ export async function adopt(spec: JobSpec, start: number, copied: () => void, op
     isAdopted = true;
     return job;
   } finally {
-    await finish(spec.id, origin, isAdopted, options);
+    await finish(spec.id, { origin, start, nice }, isAdopted, options);
   }
 }
 
 const heldIn = (origin: string, id: JobId): Cgroup => new Cgroup(join(origin, `farm-adopted-${id}`));
 const helpersOf = (places: Places, id: JobId): Cgroup => dumperOf({ cgroup: cgroupOf(places, id), spec: { id } });
 const scriptIn = (deputies: string): string => join(deputies, '..', 'deputy.pl');
+
+async function writeOrigin({ directory }: Place, origin: Origin): Promise<void> {
+  await writeFile(join(directory, `${originName}.new`), JSON.stringify(origin));
+  await rename(join(directory, `${originName}.new`), join(directory, originName));
+}
+
+function readOrigin(value: unknown): Origin {
+  const from = fields(value, 'an origin');
+  return { origin: text(from, 'origin'), start: perhaps(from, 'start', whole), nice: perhaps(from, 'nice', signed) };
+}
 
 /** Runs a program in a cgroup that outlives the agent: a process that criu or the injection has half changed would be lost with them. */
 async function apart(group: Cgroup, program: string, args: readonly string[]): Promise<void> {
@@ -153,7 +177,7 @@ function logIn(images: string): Promise<string> {
 }
 
 /** Ends an adoption. Either the program's old descendants go, and the deputy's directory shows; or all of them go on where they were. */
-async function finish(id: JobId, origin: string, isAdopted: boolean, { engine, deputies }: AdoptOptions): Promise<void> {
+async function finish(id: JobId, { origin, start, nice }: Origin, isAdopted: boolean, { engine, deputies }: AdoptOptions): Promise<void> {
   const held = heldIn(origin, id);
   const made = join(deputies, `new.${deputyOf(id)}`);
   if (isAdopted) {
@@ -161,6 +185,9 @@ async function finish(id: JobId, origin: string, isAdopted: boolean, { engine, d
     // An agent that was killed may have got so far.
     await rename(made, join(deputies, deputyOf(id))).catch((error: unknown) => (systemCode(error) === 'ENOENT' ? undefined : Promise.reject(error)));
   } else {
+    // An injection that has failed has taken the first process out of `held` already.
+    const pid = Number(deputyOf(id));
+    if (nice !== undefined) renice([...held.threads(), ...(statOf(pid)?.start === start ? numbersIn(`/proc/${pid}/task`) : [])], nice);
     await releaseTree(held, new Cgroup(origin));
     await rm(made, { recursive: true, force: true });
   }
@@ -174,7 +201,7 @@ export async function settleAdoptions(options: AdoptOptions): Promise<void> {
   const { places } = options.engine;
   for (const id of (await readdir(places.jobs)).filter((name) => isJobId(name) && existsSync(join(places.jobs, name, originName)))) {
     const directory = join(places.jobs, id);
-    const origin = readJson(await readFile(join(directory, originName), 'utf8'), (value) => text(fields(value, 'an origin'), 'origin'));
+    const origin = readJson(await readFile(join(directory, originName), 'utf8'), readOrigin);
     if (!(await helpersOf(places, id).whenEmptyOrIdle(helperPatience))) await helpersOf(places, id).kill();
     const isAdopted = existsSync(join(directory, doneName));
     if (!isAdopted) await forgetRecord(directory); // the engine removes a copy that has no record

@@ -16,13 +16,13 @@ import { type AdoptOptions, adopt } from './adopt.ts';
 import { type Computing, computed, readCounters } from './computing.ts';
 import { openLocks } from './locks.ts';
 import { agentProcess, type PlainProcess, readTree, uidOf } from './plain-process.ts';
-import { memoryOf, originOf, refusalsOf } from './refusals.ts';
+import { isInJob, memoryOf, originOf, refusalsOf } from './refusals.ts';
 import { checkTree, checkUntouched } from './survey.ts';
 
 /** Pause between two looks at all processes, and time for which a process has to compute, in milliseconds. */
 const [lookEvery, steadyLeast] = [2000, 3000];
 /** Age at which a process is looked at again, in milliseconds. One `cat` in /hpc asks a dozen times. */
-const lookAge = { balancer: 10_000, hpc: 2000 };
+const lookAge = { balancer: 30_000, hpc: 2000 };
 /** Shortest and longest pause after a failed adoption, in milliseconds. The pause doubles with each failure. */
 const [retryFirst, retryMax] = [30_000, 3_600_000];
 /** Memory that has to be free: the copy, with a part for criu's images, and criu itself. */
@@ -107,6 +107,8 @@ export function startAdoptions(options: AdoptionsOptions): Adoptions {
     return one.look;
   }
 
+  const without = (pid: number): ReadonlyMap<number, Computing> => new Map([...computing].filter(([each]) => each !== pid));
+
   function candidates(isBusy: boolean): readonly Job[] {
     if (!isBusy) computing = new Map();
     else if (now() - lookedAt >= lookEvery) {
@@ -114,10 +116,14 @@ export function startAdoptions(options: AdoptionsOptions): Adoptions {
       computing = new Map([...readCounters(before)].map(([pid, counters]) => [pid, computed(before.get(pid), counters, now() - lookedAt)]));
       lookedAt = now();
     }
-    return [...computing].flatMap(([pid, { start, steady, cpu, used }]) => {
-      if (steady < steadyLeast) return [];
-      const one = knownOf({ pid, start });
-      const look = lookAt(pid, one, lookAge.balancer);
+    const busy = [...computing].flatMap(([pid, counters]) => (counters.steady < steadyLeast ? [] : [{ pid, ...counters, one: knownOf({ pid, ...counters }) }]));
+    // A look reads dozens of files, so a round has only the most overdue one, and no second one at a job. An adoption looks again in any case.
+    const [due] = busy
+      .filter(({ one }) => one.look === undefined || !isInJob(one.look.first))
+      .sort((first, second) => (first.one.look?.at ?? -1) - (second.one.look?.at ?? -1));
+    if (due !== undefined && lookAt(due.pid, due.one, lookAge.balancer) === undefined) computing = without(due.pid);
+    return busy.flatMap(({ pid, start, cpu, used, one }) => {
+      const { look } = one;
       if (look === undefined || !isMeant(look.first) || look.obstacles.length > 0) return [];
       const { memory } = look;
       if (one.adopting === undefined && now() < one.restUntil) return [];
@@ -145,7 +151,7 @@ export function startAdoptions(options: AdoptionsOptions): Adoptions {
     log('info', 'adoption.done', { job: spec.id, user: spec.uid, processes: tree.length, ms: Math.round(now() - began) });
     const luggage = { moves: 0, used: tree[0].ticks * 10, cpu: Math.max(1, computing.get(pid)?.cpu ?? 0), dirtyRate: 0, left: [], wishes, recalled: false };
     options.take(job, await expected.attach(job), luggage);
-    computing = new Map([...computing].filter(([each]) => each !== pid));
+    computing = without(pid);
     return spec.id;
   }
 

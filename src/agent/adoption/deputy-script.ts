@@ -3,13 +3,13 @@
 import { framesScript } from './frames-script.ts';
 
 /**
- * Arguments: the directory of such deputies, then the channels as `channelWord` writes them. The variables SHOWN and NAME have what ps showed of the program.
+ * Arguments: the directory of such deputies, the program's own nice value if it was hurried, then the channels as `channelWord` writes them. The variables SHOWN and NAME have what ps showed of the program.
  * All signals are blocked when the script begins, so none is lost.
  */
 export const deputyScript: string =
   /* perl */ framesScript +
   String.raw`
-my ($place, @words) = @ARGV;
+my ($place, $nice, @words) = @ARGV;
 my ($shown, $name) = @ENV{qw(SHOWN NAME)};
 $0 = $shown;
 syscall(157, 15, $name);
@@ -73,6 +73,8 @@ sub connect_agent {
     $fd;
   } [ctl => 1], [in => 1], [in => 0], [ret => 0], [out => 0], [err => 0];
   shut($_) for @old;
+  setpriority(0, 0, $nice) if length $nice;
+  $nice = "";
   tell_agent("ready", "separate");
   # A killed agent may have passed on the beginning of a frame only, which would spoil the next one.
   $up->{bytes} .= "\n";

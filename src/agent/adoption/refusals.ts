@@ -25,6 +25,8 @@ export function originOf({ cgroup, hasLogin, parent, pid }: Pick<PlainProcess, '
   return parent === 1 ? 'system' : 'service';
 }
 
+export const isInJob = ({ cgroup }: Pick<PlainProcess, 'cgroup'>): boolean => cgroup.includes('/farm-jobs/');
+
 export const isTerminal = ({ link }: Descriptor): boolean => /^\/dev\/(?:pts\/\d+|tty[A-Za-z]*\d+|console|hvc\d+)$/.test(link);
 
 /** Least limits under which the deputy runs, in the units of prlimit(1). */
