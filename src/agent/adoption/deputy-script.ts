@@ -3,8 +3,8 @@
 import { framesScript } from './frames-script.ts';
 
 /**
- * Arguments: the directory of such deputies, the program's own nice value if it was hurried, then the channels as `channelWord` writes them. The variables SHOWN and NAME have what ps showed of the program.
- * All signals are blocked when the script begins, so none is lost.
+ * Arguments: the directory of such deputies, the program's own nice value if it was hurried, then the channels as `channelWord` writes them.
+ * The variables SHOWN and NAME have what ps showed of the program. All signals are blocked when the script begins, so none is lost.
  */
 export const deputyScript: string =
   /* perl */ framesScript +
