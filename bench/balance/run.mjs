@@ -33,7 +33,7 @@ async function simulated(nodes) {
 async function inLab(directory) {
   const { measureLab } = /** @type {typeof import('./lab.ts')} */ (await import(await bundle('balance/lab')));
   const { labTable, ways } = /** @type {typeof import('./table.ts')} */ (await import(await bundle('balance/table')));
-  const chosen = values.ways.split(',');
+  const chosen = /** @type {import('./table.ts').Way[]} */ (values.ways.split(','));
   if (!chosen.every((way) => Object.hasOwn(ways, way))) throw new Error(`--ways takes some of ${Object.keys(ways).join()}, not ${values.ways}`);
   const results = fileURLToPath(new URL('../../.farm/bench', import.meta.url));
   const ended = new AbortController();
