@@ -1,7 +1,7 @@
 // The file `checkpoint.json` beside a checkpoint's images: all that another node needs to restore the job.
 // The agent that makes the checkpoint writes the file, and agents of other nodes read it.
 import { fields, malformed, whole } from '../../base/fields.ts';
-import { isSameImage, mismatch } from '../job/versions.ts';
+import { mismatch } from '../job/versions.ts';
 import { type JobSpec, readSpec } from '../messages/job-spec.ts';
 import { type Luggage, readLuggage, readPositions, readVersions, type StreamPositions, type Versions } from '../messages/luggage.ts';
 
@@ -55,7 +55,7 @@ export function keyOf({ id, origin }: Pick<JobSpec, 'id' | 'origin'>): string {
  * these are of another image, its programs are not those that it has in memory.
  */
 export function cannotRestore(here: Versions, { spec, versions }: Pick<Checkpoint, 'spec' | 'versions'>, home: number): string | undefined {
-  const other = mismatch(here, { ...versions, ...(spec.portable && { features: [] }), ...(isSameImage(here, versions) && { kernel: here.kernel }) });
+  const other = mismatch(here, spec.portable ? { ...versions, features: [] } : versions);
   if (other !== undefined || home === spec.home || here.image === spec.image) return other;
   return `its home had booted ${spec.image === '' ? 'no image of the farm' : spec.image}, this node ${here.image === '' ? 'none' : here.image}`;
 }

@@ -36,7 +36,7 @@ export function mismatch(here: Versions, there: Versions, isHome = false): strin
 }
 
 /** Returns true if both have booted one image, and so one kernel. Some earlier agents named the kernel of the machine that had built the image. */
-export function isSameImage(one: Versions, other: Versions): boolean {
+function isSameImage(one: Versions, other: Versions): boolean {
   return one.image !== '' && one.image === other.image;
 }
 
