@@ -1,5 +1,5 @@
 // Finds out whether a job can have seen fewer instructions than this processor has: proc_pid_maps(5), proc_pid_environ(5).
-// That is so if the C library was told to use fewer, and all other code is the distribution's, made for every x86-64, and never asks the processor.
+// A job has seen fewer if its C library was told to use fewer, and all other code is the distribution's, fits every x86-64, and never asks the processor.
 import { createReadStream } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { allowedBy } from '../../cluster/instructions.ts';
