@@ -1,5 +1,5 @@
-# Fills MEBIBYTES of memory with random bytes or hex digits, and rewrites RATE MB/s of them, page after page. Writes the true rate to PROGRESS.
-#   perl job.pl MEBIBYTES random|hex RATE PROGRESS
+# Fills MEBIBYTES of memory with random bytes, hex digits or whole numbers below a million, and rewrites RATE MB/s of them, page after page. Writes the true rate to PROGRESS.
+#   perl job.pl MEBIBYTES random|hex|numbers RATE PROGRESS
 use strict;
 use warnings;
 
@@ -12,6 +12,7 @@ my $size = $mebibytes * $block;
 open my $source, '<', '/dev/urandom' or die $!;
 read $source, my $pattern, $kind eq 'hex' ? $block / 2 : $block;
 $pattern = unpack 'H*', $pattern if $kind eq 'hex';
+$pattern = pack 'q*', map { int rand 1e6 } 1 .. $block / 8 if $kind eq 'numbers';
 my $memory = '';
 vec($memory, $size - 1, 8) = 1;
 substr($memory, $_ * $block, $block, $pattern) for 0 .. $mebibytes - 1;
