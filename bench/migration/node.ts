@@ -1,5 +1,6 @@
 // Runs one of the two nodes of the migration benchmark: link, job engine and driver of moves, without balancer, deputies and /mfs.
 // Reads orders as lines of JSON from stdin, and answers each with one line of JSON.
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
@@ -7,11 +8,12 @@ import { connect, createServer, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 import { startJobEngine } from '../../src/agent/criu/engine.ts';
-import type { Hosted } from '../../src/agent/job/hosted.ts';
-import type { Attached } from '../../src/agent/job/types.ts';
+import { hostJobs } from '../../src/agent/job/hosting.ts';
+import type { ThisNode } from '../../src/agent/job/this-node.ts';
+import type { Attach, Attached } from '../../src/agent/job/types.ts';
 import { startLink } from '../../src/agent/link/tls-link.ts';
 import type { JobSpec } from '../../src/agent/messages/job-spec.ts';
-import { noWishes } from '../../src/agent/messages/luggage.ts';
+import { firstLuggage, noWishes } from '../../src/agent/messages/luggage.ts';
 import type { MoveFigures } from '../../src/agent/moves/departure.ts';
 import { openDriver } from '../../src/agent/moves/driver.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
@@ -39,30 +41,25 @@ const link = await startLink({
   log,
 });
 const engine = await startJobEngine({ log, rootOf: async () => '/', directory: `/run/jobs-${self}`, cgroups: `${cgroups}/node-${self}` });
-const jobs = new Map<string, Hosted>();
 let moved: (figures: MoveFigures | undefined) => void = () => {};
 let precopy = true;
 const nowhere = { input: 0, inputEnded: false, output: 0, errors: 0 };
 const silent: Attached = {
-  ...{ over: new Promise<void>(() => {}), pause() {}, standing: () => nowhere, unpause() {}, delivered: async () => {} },
+  ...{ over: Promise.resolve(), pause() {}, standing: () => nowhere, unpause() {}, delivered: async () => {} },
   ...{ detach: async () => nowhere, resume() {}, release() {}, leave: async () => {} },
 };
-const driver = openDriver({
-  ...{ self, incarnation: Date.now(), link, engine, jobs, now, log, policy: 'run', verdict: () => undefined },
-  attach(job) {
-    job.output.resume();
-    job.errors?.resume();
-    return silent;
-  },
-  versions: { agent: '0', kernel: '0', criu: '0', image: '', features: [] },
-  get precopy() {
-    return precopy;
-  },
-  fault() {},
-  onChange: (job) => (jobs.get(job)?.failure === undefined ? undefined : moved(undefined)),
-  onMoved: (_job, _to, figures) => moved(figures),
-});
-setInterval(() => driver.tick(), 1000).unref();
+const versions = { agent: '0', kernel: '0', criu: '0', image: '', features: [] };
+const node: ThisNode = { self, link, versions, now, log, member: () => undefined, others: () => [], after: () => () => {} };
+const attach: Attach = (job) => {
+  job.output.resume();
+  job.errors?.resume();
+  return silent;
+};
+const hosting = hostJobs(node, engine, attach, () => false);
+const { jobs } = hosting;
+hosting.onChange((job) => (jobs.get(job)?.failure === undefined ? undefined : moved(undefined)));
+const driver = openDriver(node, hosting, { incarnation: Date.now(), verdict: () => undefined, precopy: () => precopy, onMoved: (figures) => moved(figures) });
+setInterval(() => void driver.round(), 1000).unref();
 
 /** Whether this kernel tells which pages a program has written: without, there is no pre-copy. */
 const tracks = await run('criu', ['check', '--feature', 'mem_dirty_track']).then(
@@ -102,8 +99,7 @@ const orders: Readonly<Record<string, (...words: string[]) => Promise<object>>> 
     rmSync(file, { force: true });
     const spec = specOf(['perl', '/tmp/job.pl', ...words, file]);
     const job = await engine.start(spec);
-    driver.take(job, silent, { moves: 0, used: 0, cpu: 0, dirtyRate: 0, left: [], wishes: noWishes, recalled: false });
-    job.output.resume();
+    hosting.take(job, undefined, firstLuggage(noWishes));
     const rate = await progress(file);
     const mine = jobs.get(spec.id);
     if (mine !== undefined) mine.memory = (await job.usage()).memory;
@@ -120,7 +116,6 @@ const orders: Readonly<Record<string, (...words: string[]) => Promise<object>>> 
     const offered = { job: { id: job, home: 1, cpu: 1, memory: bytes, traffic: { node: 1, ratio: 0 } }, source: machine, reason: 'cost', nodes: 2 } as const;
     if (!driver.offer(3 - self, offered)) throw new Error('the offer was not made');
     const figures = await done;
-    await driver.idle();
     if (figures === undefined) throw new Error(jobs.get(job)?.failure ?? 'it stayed');
     return figures;
   },

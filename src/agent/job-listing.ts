@@ -1,12 +1,13 @@
 // Describes the jobs of this home: for `farm job` on the server, and for why(1).
+
 import { basename } from 'node:path';
 import { argsTold, argTold, type JobListed, type JobReported } from '../cluster/server-messages/jobs.ts';
-import type { ShownJob } from './balancing/home-side.ts';
+import type { Following } from './home/following.ts';
 import type { HomeJob } from './home/home-table.ts';
 import type { HpcJob } from './hpc/job-files.ts';
 
 /** Returns a job as the farm's server hears of it. */
-export function listed({ spec, node, news, checkpoint, options, state, began, since, moves }: ShownJob): JobListed {
+export function listed({ spec, node, news, checkpoint, options, state, began, since, moves }: HomeJob): JobListed {
   const { id, origin, home, deputy: pid, uid, args, directory } = spec;
   return {
     ...{ id, home, node, pid, uid, command: commandOf(args), state, began, since, directory: directory.slice(0, 4096) },
@@ -23,18 +24,30 @@ export function listed({ spec, node, news, checkpoint, options, state, began, si
 }
 
 /** Returns the part of a job that goes into every report. */
-export function reported(job: ShownJob): JobReported {
+export function reported(job: HomeJob): JobReported {
   const { id, node, uid, command, state, cpu, memory, used, moves, goingTo } = listed(job);
   return { id, node, uid, command, state, cpu, memory, used, moves, ...(goingTo === undefined ? {} : { goingTo }) };
 }
 
 /** Returns a job as /hpc and why(1) show it on its home, which is node `self`. */
-export function hpcJob({ spec, node, checkpoint, options: wishes, news, asked }: ShownJob, self: number): HpcJob {
+export function hpcJob(job: HomeJob, self: number, following: Pick<Following, 'asked'>): HpcJob {
+  const { spec, node, checkpoint, options: wishes, news } = job;
   const { moves = 0, cpu = 0, memory = 0, used = 0, obstacles = [], holds = [], thinks = '', goingTo, unsaved } = news ?? {};
   const locked = news?.wishes.locked ?? wishes.locked;
   const { deputy: pid, uid } = spec;
   const common = { pid, uid, command: commandOf(spec.args), node, atHome: node === self, moves, locked };
-  return { ...common, goingTo, cpu, memory, used, obstacles, holds, thinks, asked, saved: savedWords(wishes.checkpoint, checkpoint, unsaved) };
+  return {
+    ...common,
+    goingTo,
+    cpu,
+    memory,
+    used,
+    obstacles,
+    holds,
+    thinks,
+    asked: following.asked(job),
+    saved: savedWords(wishes.checkpoint, checkpoint, unsaved),
+  };
 }
 
 /** Returns the program's name, for people. */

@@ -1,7 +1,9 @@
 // Starts migration on this node: joins the engine, the deputies, the moves and the checkpoints, and serves /hpc.
+
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { freemem, hostname, totalmem } from 'node:os';
+import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Ipv4 } from '../base/addresses.ts';
 import { FarmError, sentence } from '../base/errors.ts';
@@ -14,35 +16,40 @@ import type { MemberTable } from '../cluster/members.ts';
 import type { JobReported } from '../cluster/server-messages/jobs.ts';
 import { reportedJobsMax } from '../cluster/server-messages/report.ts';
 import { settleAdoptions } from './adoption/adopt.ts';
-import { type Adoptions, startAdoptions } from './adoption/adoptions.ts';
-import { type Moves, startMoves } from './balancing/balancing.ts';
+import { startAdoptions } from './adoption/adoptions.ts';
+import { startBalancer } from './balancing/balancing.ts';
 import { parseCallTimes } from './balancing/nfs-waits.ts';
 import type { MachineNow } from './balancing/own.ts';
 import { startCheckpoints } from './checkpoints/service.ts';
 import { startJobEngine } from './criu/engine.ts';
+import { isForegroundStopped, treeStats } from './criu/processes.ts';
 import { rootsDirectory } from './criu/root.ts';
 import type { GivingWay } from './giving-way.ts';
 import { jobMounts } from './home/caller.ts';
-import { adoptedDirectory, type Deputies, startDeputies } from './home/deputies.ts';
-import { type FoundJobs, takeFound } from './home/found-jobs.ts';
-import { watchLost } from './home/lost.ts';
+import { adoptedDirectory, deputiesDirectory, takeDeputies } from './home/deputies.ts';
+import { followJobs } from './home/following.ts';
+import { openHome } from './home/home.ts';
+import { lostFinder } from './home/lost.ts';
 import { tellNoJobs } from './home/no-jobs.ts';
-import { idsOfThisBoot, jobIds } from './home/specification.ts';
+import type { HomeFacts } from './home/specification.ts';
 import type { MigrationSource } from './hpc-source.ts';
-import type { JobEngine, RootOf, RunningJob } from './job/types.ts';
+import { hostJobs } from './job/hosting.ts';
+import type { ThisNode } from './job/this-node.ts';
+import { rounds } from './job/this-node.ts';
+import type { RootOf } from './job/types.ts';
 import { ownVersions } from './job/versions.ts';
 import { hpcJob, listed, reported } from './job-listing.ts';
 import { sourceOf } from './jobs-source.ts';
-import { answer, type Link } from './link/link.ts';
+import type { Link } from './link/link.ts';
 import type { Sampler } from './machine/sample.ts';
 import type { JobSpec } from './messages/job-spec.ts';
-import { positionsCall } from './messages/jobs.ts';
-import { noWishes } from './messages/luggage.ts';
 import { mfsPlace } from './mfs/server.ts';
-import { homeJob, moveJob } from './server-jobs.ts';
+import { takeFound } from './moves/found-jobs.ts';
+import { moveJob } from './server-jobs.ts';
 import { answerServer } from './server-questions.ts';
 import type { AgentState } from './settings/kept-state.ts';
 import type { Adopting } from './settings/openmosix-config.ts';
+import { attacher } from './streams/streams.ts';
 import { explained } from './tools/why.ts';
 
 /** Time limit for a run of criu, in milliseconds: on a busy old machine, which reads the program over the network. */
@@ -51,9 +58,8 @@ const criuPatience = 300_000;
 /** Directory of programs and libraries. It is the same on all nodes of one image, so a job reads it from the node where it runs, not over the network from its home. */
 const programs = '/usr';
 
-/** Time that an ending agent waits for work that its moves have started in the background, in milliseconds. */
-const movesPatience = 2000;
-
+/** Time that an ending agent waits for adoptions and moves, and for a checkpoint, in milliseconds. The next agent settles slower ones. */
+const [movesPatience, checkpointPatience] = [2000, 8000];
 /** Paths that are a node's own business, and no job's. */
 const notForJobs = ['/hpc', '/run/farm-agent', '/run/credentials'];
 
@@ -88,7 +94,7 @@ export interface MigrationOptions {
 
 export interface Migration {
   readonly source: MigrationSource;
-  guests: Moves['guests'];
+  guests(): number;
   /** Counts the guests that can leave and whose home still waits for them, with the jobs that are on their way here. */
   movableGuests(): number;
   /** Forgets what has kept guests here so far, because this is their last chance. */
@@ -110,162 +116,114 @@ export async function startMigration(options: MigrationOptions): Promise<Migrati
 }
 
 async function start(options: MigrationOptions): Promise<Migration> {
-  const { self, log, table, state, sampler, link, image } = options;
-  const now = () => performance.now();
+  const { log, table, state, link, image, way } = options;
+  const self = options.self.id;
+  const node: ThisNode = {
+    ...{ self, link, log, now: () => performance.now(), member: (id) => table.members.get(id) },
+    versions: await ownVersions(options.agentVersion, await criuVersion(), image),
+    others: () => [...table.members.values()].filter(({ id, state: is }) => id !== self && is === 'alive').map(({ id }) => id),
+    after(milliseconds, act) {
+      const timer = setTimeout(act, milliseconds).unref();
+      return () => clearTimeout(timer);
+    },
+  };
   const nodes = () => [...options.map().addresses].map(([id, address]) => ({ id, address, name: options.names().get(address) ?? address }));
-  const versions = await ownVersions(options.agentVersion, await criuVersion(), image);
+  const facts = async (): Promise<HomeFacts> => ({ home: self, hostname: hostname(), mounts: await mountsOf(image), image });
+  const machine = () => machineOf(options);
   const isOwn = (spec: JobSpec, mount: string): boolean => mount === mfsPlace || (mount === programs && image !== '' && spec.image === image);
-  const engine = await startJobEngine({ log, self: self.id, rootOf: options.rootOf, isOwn });
+
+  const engine = await startJobEngine({ log, self, rootOf: options.rootOf, isOwn });
   const adopting = { engine, deputies: adoptedDirectory(), log };
   await settleAdoptions(adopting);
   const found = await engine.takeOver();
-  let moves: Moves | undefined;
-  let deputies: Deputies | undefined;
-  let before: FoundJobs | undefined;
-  const starting = (): FarmError => new FarmError('migration.absent', 'the agent is still starting', 'ask again in a second');
-  const current = (): Deputies => {
-    if (deputies === undefined) throw starting();
-    return deputies;
-  };
+  const home = openHome(node, join(dirname(deputiesDirectory), 'homes'));
+  const following = followJobs(node, home.table);
+  const hosting = hostJobs(
+    node,
+    engine,
+    attacher({ link, log, isStopped: async (job) => isForegroundStopped(treeStats(job.pid)) }),
+    () => way.flags().block || way.flags().expel,
+  );
+  const guests = (): number => hosting.guests().length;
+  // A node that is told "none" runs its own copy of a job, so these jobs are known before the balancer answers anybody.
+  await takeFound(node, hosting, found, (id) => home.table.jobs.get(id)?.options);
 
-  const machine = (): MachineNow => {
-    const measures = options.measures();
-    const memory = measures?.memory ?? { total: totalmem(), free: freemem() };
-    const { speed } = state.get();
-    return {
-      flags: options.way.flags(),
-      cpus: sampler.cpus(),
-      speed: speed?.value ?? 1,
-      ...sampler.work(),
-      memory,
-      memoryPressure: measures?.pressure.memory ?? 0,
-    };
-  };
-  /** Ends the expelling of guests when the last one has gone. */
-  function endExpelling(): void {
-    const { flags } = state.get();
-    if (flags.expel && moves?.guests() === 0) state.set({ flags: { ...flags, expel: false } });
-  }
-  const adoptions: Adoptions | undefined =
+  const plain =
     options.adopt === 'off'
       ? undefined
-      : startAdoptions({
-          ...{ ...adopting, self: self.id, which: options.adopt, home: current, idOf: await jobIds(self.id), now },
-          take: (job, attached, luggage) => started.takeBack(job, attached, luggage),
-          free: () => machine().memory.free,
-        });
-  const started: Moves = startMoves({
-    ...{ plain: adoptions, isSeated: options.way.isSeated },
-    ...{ self: self.id, incarnation: options.incarnation, link, engine, versions, machine, now, log },
+      : startAdoptions(node, { ...adopting, which: options.adopt, hosting, table: home.table, facts, free: () => machine().memory.free });
+  const balancer = startBalancer(node, hosting, {
+    ...{ incarnation: options.incarnation, machine, plain, isSeated: way.isSeated, views: () => viewsOf(table, node.now()) },
     callTimes: () => parseCallTimes(readFileSync('/proc/self/mountstats', 'latin1'), rootsDirectory),
-    attach: (job, from) => current().attach(job, from),
-    views: () => viewsOf(table, now()),
-    member: (node) => table.members.get(node),
-    before(id) {
-      // A node that is told "none" runs its own copy of the job, so that answer has to be true.
-      if (before === undefined || deputies === undefined) throw starting();
-      return before.holds(id);
-    },
-    home: current,
-    onGuests() {
-      endExpelling();
-      options.tell();
-    },
-    timers: {
-      after(milliseconds, act) {
-        const timer = setTimeout(act, milliseconds);
-        return () => clearTimeout(timer);
-      },
-    },
   });
-  moves = started;
-  const early: RunningJob[] = [];
-  const goOn = (job: RunningJob): void => {
-    if (deputies === undefined) {
-      early.push(job);
-      return;
-    }
-    const luggage = job.notes.packed();
-    const wishes = deputies.jobs.get(job.spec.id)?.options ?? luggage?.wishes ?? noWishes;
-    const attached = deputies.attach(job, 'found');
-    if (luggage === undefined) started.take(job, attached, wishes);
-    else started.takeBack(job, attached, { ...luggage, wishes });
-  };
-  const kept = await takeFound(found, { self: self.id, link, runs: goOn, after: (ms, act) => void setTimeout(act, ms).unref(), log });
-  before = kept;
-  const checkpoints = startCheckpoints({
-    ...{ self: self.id, server: options.server, homeLost: options.homeLost, link, engine, versions, now, log, jobs: started.jobs, deputies: current },
-    admit: (spec) => started.admit(spec),
-    take: (job, attached, luggage) => started.takeBack(job, attached, luggage),
-    best: ({ spec, options: wishes }) => started.place(spec, wishes),
-    others: () => [...table.members.values()].filter(({ id, state: is }) => id !== self.id && is === 'alive').map(({ id }) => id),
-    changed: (id) => started.tellAgain(id),
-    isOfThisBoot: await idsOfThisBoot(),
-  });
-  const gated: Pick<JobEngine, 'start'> = {
-    async start(spec) {
-      started.admit(spec);
-      return await engine.start(spec);
-    },
-  };
+  const { place } = balancer;
+  const checkpoints = startCheckpoints(node, hosting, home, { server: options.server, homeLost: options.homeLost, place });
+  let deputies: ReturnType<typeof takeDeputies>;
   try {
-    deputies = await startDeputies({
-      ...{ self: self.id, hostname: hostname(), link, engine: gated, log },
-      nodes,
-      place: (spec, wishes) => Promise.resolve(started.place(spec, wishes)),
-      started: (job, attached, wishes) => started.take(job, attached, wishes),
-      takeFound: (id) => (['given', 'stands'].includes(kept.holds(id)) ? 'undecided' : kept.take(id)),
-      restore: checkpoints.restore,
-      lost: checkpoints.lost,
-      ended: checkpoints.ended,
-      ...{ mounts: () => mountsOf(image), image },
-    });
-    const { positions } = deputies;
-    answer(link, positionsCall, (_from, { job }) => positions(job));
-    for (const job of early) goOn(job);
-    for (const { spec } of [...kept.running.values()]) {
-      if (spec.home === self.id && deputies.jobs.has(spec.id)) continue; // the job's deputy takes it, when it is back
-      const job = kept.take(spec.id);
-      if (job !== undefined) goOn(job);
-    }
-    endExpelling(); // the last guests may have gone while the node was off
+    deputies = takeDeputies(node, home, { ...checkpoints, directory: deputiesDirectory, facts, nodes, place, startHere: hosting.start });
   } catch (error) {
-    await Promise.all([checkpoints.close(), started.close()]);
+    await Promise.all([checkpoints.close(), balancer.close()]);
     throw error;
   }
+  const findLost = lostFinder(node, { home, hosting, members: table, returns: checkpoints.returns, nodeLost: checkpoints.restoreOrphans });
+  const round = async (): Promise<void> => {
+    findLost();
+    following.recall();
+  };
+  const endRounds = rounds(node, 1000, round, (reason) => log('error', 'move.round', { reason }));
+
+  let guestsBefore: number | undefined;
+  /** Tells the cluster when guests have come or gone, and ends their expelling when the last one has gone, which may have been while the node was off. */
+  function countGuests(): void {
+    if (guests() === guestsBefore) return;
+    guestsBefore = guests();
+    const { flags } = state.get();
+    if (flags.expel && guestsBefore === 0) state.set({ flags: { ...flags, expel: false } });
+    options.tell();
+  }
+  hosting.onChange(countGuests);
+  countGuests();
+
+  const homeJobs = () => [...home.table.jobs.values()];
   answerServer({
-    ...{ link, log, checkpoint: checkpoints.make, back: checkpoints.back, adopt: checkpoints.adopt, signal: deputies.signal },
-    list: () => started.homeJobs().map(listed),
-    move: (id, node) => moveJob(started, id, node).finally(options.report),
+    ...{ link, log, checkpoint: checkpoints.make, back: checkpoints.back, adopt: checkpoints.adopt },
+    signal: (id, signal) => home.streamsOf(id).control({ signal }),
+    list: () => homeJobs().map(listed),
+    move: (id, to) => moveJob(home.table, following, id, to).finally(options.report),
     why(id) {
-      const job = hpcJob(homeJob(started, id), self.id);
+      const job = hpcJob(home.table.get(id), self, following);
       const flags = job.atHome ? state.get().flags : table.members.get(job.node)?.facts?.flags;
-      return explained(job, flags, (node) => nodes().find((each) => each.id === node)?.name ?? 'unknown');
+      return explained(job, flags, (at) => nodes().find((each) => each.id === at)?.name ?? 'unknown');
     },
   });
-  const homes = () => new Set([...started.jobs.values()].map(({ job }) => job.spec.home));
-  const isAliveElsewhere = (node: number): boolean => node !== self.id && ['alive', 'suspect'].includes(table.members.get(node)?.state ?? '');
-  const savable = () => [...started.jobs.values()].filter(({ job }) => isAliveElsewhere(job.spec.home));
-  const stopWatching = watchLost({ self: self.id, table, deputies, homes, homeLost: checkpoints.homeLost, link, now, log });
-  log('info', 'migration.started', { criu: versions.criu, kernel: versions.kernel });
+  const savable = () => hosting.guests().filter(({ job }) => ['alive', 'suspect'].includes(table.members.get(job.spec.home)?.state ?? ''));
+  const within = (patience: number, work: Promise<void> | undefined) => Promise.race([work, delay(patience, undefined, { ref: false })]);
+
+  log('info', 'migration.started', { criu: node.versions.criu, kernel: node.versions.kernel });
   void checkCriu(log);
   return {
-    source: sourceOf(self.id, started, deputies, adoptions),
-    guests: started.guests,
-    movableGuests: () => started.arriving() + savable().filter(({ obstacles }) => obstacles.length === 0).length,
+    source: sourceOf(self, { table: home.table, following, hosting, balancer, adoptions: plain }),
+    guests,
+    movableGuests: () => balancer.arriving() + savable().filter(({ obstacles }) => obstacles.length === 0).length,
     reconsiderGuests() {
       for (const hosted of savable()) Object.assign(hosted, { obstacles: [], restUntil: 0 }); // a look precedes each offer
     },
-    reportedJobs: () => started.homeJobs().slice(0, reportedJobsMax).map(reported),
-    homes,
+    reportedJobs: () => homeJobs().slice(0, reportedJobsMax).map(reported),
+    homes: () => new Set(hosting.guests().map(({ job }) => job.spec.home)),
     async close() {
-      stopWatching();
-      await Promise.race([adoptions?.close(), delay(movesPatience, undefined, { ref: false })]); // the next agent settles a slower one
-      const moved = Promise.race([started.close(), delay(movesPatience, undefined, { ref: false })]); // a move that takes longer is settled by the next agent
-      await Promise.all([moved, checkpoints.close()]);
-      await deputies?.close();
+      endRounds();
+      await within(movesPatience, plain?.close());
+      await Promise.all([within(movesPatience, balancer.close()), within(checkpointPatience, checkpoints.close())]);
+      deputies.stop();
+      await hosting.leave(); // first, so that the jobs of this home that run here say no more
+      await deputies.leave();
     },
   };
+}
+
+function machineOf({ measures, state, sampler, way }: MigrationOptions): MachineNow {
+  const { memory = { total: totalmem(), free: freemem() }, pressure } = measures() ?? {};
+  return { flags: way.flags(), cpus: sampler.cpus(), speed: state.get().speed?.value ?? 1, ...sampler.work(), memory, memoryPressure: pressure?.memory ?? 0 };
 }
 
 /** Returns the mounts of this node that a job sees. */

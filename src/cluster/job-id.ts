@@ -18,3 +18,8 @@ export function readJobId(from: Fields, name = 'job'): JobId {
   if (isJobId(id)) return id;
   throw malformed(name, 'no id of a job');
 }
+
+/** Returns the node that was the job's home when the job got this id. */
+export function homeOf(id: JobId): number {
+  return Number(id.split('-')[0]);
+}

@@ -47,7 +47,7 @@ export async function askAgent(
         throw new FarmError('link.cut', `the agent of ${node.name} did not answer: ${sentence(error)}`, 'farm job list shows what has become of it', error);
       }),
     );
-    if ('value' in answer) return answer.value;
+    if (!('code' in answer)) return answer.value;
     throw new FarmError(answer.code, answer.message, answer.hint);
   } finally {
     socket.on('error', () => {}).destroy();

@@ -1,4 +1,5 @@
 // Tests `farm job`: what the server asks its nodes, over the real link, and what it makes of the answers.
+
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +19,7 @@ import { sharedDirectory } from '../../src/farm/config/directory.ts';
 import type { Farm, Node } from '../../src/farm/config/farm.ts';
 import { findJob, type JobsOptions, onJobs } from '../../src/farm/jobs.ts';
 import { jobSpec } from '../support/fake-engine.ts';
-import { versions } from '../support/moves-world.ts';
+import { versions } from '../support/fake-node.ts';
 
 const key = Buffer.from('k'.repeat(64));
 const server = ipv4('127.0.78.100');

@@ -1,11 +1,20 @@
 // An agent of mosrun.test.ts in a network namespace: link, deputies and plain processes. Tells events as lines of JSON and ends with its stdin.
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Deputies, startDeputies } from '../../src/agent/home/deputies.ts';
+import { isForegroundStopped, treeStats } from '../../src/agent/criu/processes.ts';
+import { takeDeputies } from '../../src/agent/home/deputies.ts';
+import { openHome } from '../../src/agent/home/home.ts';
+import { lostFinder } from '../../src/agent/home/lost.ts';
+import { hostJobs } from '../../src/agent/job/hosting.ts';
+import { answer } from '../../src/agent/link/link.ts';
 import { startLink } from '../../src/agent/link/tls-link.ts';
+import { holdsCall } from '../../src/agent/messages/jobs.ts';
+import { attacher } from '../../src/agent/streams/streams.ts';
 import { type Ipv4, ipv4 } from '../../src/base/addresses.ts';
 import type { Log } from '../../src/base/log.ts';
+import { fakeNode } from '../support/fake-node.ts';
 import { plainEngine } from '../support/plain-engine.ts';
 
 const [id = '1', directory = '', base = '10.98.0.'] = process.argv.slice(2);
@@ -21,25 +30,43 @@ const link = await startLink({
   refuse: (reason, from) => void tell('refused', { reason, from }),
   log,
 });
-const deputies: Deputies = await startDeputies({
-  ...{ self, hostname: `n${id}`, directory, link, engine: plainEngine, log },
-  nodes: () => [...addresses].map(([node, address]) => ({ id: node, address, name: `n${node}.farm.lan` })),
-  mounts: async () => [],
+/** The nodes that a test has declared dead. The clock is a hundred times as fast as a real one, so a minute of silence is soon over. */
+const dead = new Set<number>();
+const node = fakeNode(self, {
+  ...{ link, log, now: () => 100 * performance.now() },
+  member: (other) => ({ state: dead.has(other) ? 'dead' : 'alive', incarnation: 1, since: Number.NEGATIVE_INFINITY }),
+});
+const notHere = () => Promise.reject(new Error('plain processes do not move'));
+const attach = attacher({ link, log, isStopped: async (job) => isForegroundStopped(treeStats(job.pid)) });
+const hosting = hostJobs(node, { ...plainEngine, receive: notHere, restart: notHere }, attach, () => false);
+answer(link, holdsCall, (_from, { job }) => ({ holds: hosting.holds(job) }));
+const home = openHome(node, join(directory, '../homes'));
+const deputies = takeDeputies(node, home, {
+  ...{ directory, startHere: hosting.start, restore: notHere, ended() {} },
+  facts: async () => ({ home: self, hostname: `n${id}`, mounts: [], image: '' }),
+  nodes: () => [...addresses].map(([other, address]) => ({ id: other, address, name: `n${other}.farm.lan` })),
   async place() {
     while (existsSync(join(directory, '../undecided'))) await delay(20);
     return 2;
   },
 });
+const findLost = lostFinder(node, { home, hosting, members: { members: new Map(), checks: new Set() }, returns: () => false, nodeLost() {} });
+const looks = setInterval(() => {
+  findLost();
+  // A node is dead until its jobs are given up: later tests need it again.
+  for (const other of dead) if (![...home.table.jobs.values()].some((job) => job.node === other)) dead.delete(other);
+}, 50);
 tell('ready');
+
 process.stdin.resume().on('data', (text) => {
   const [order, word] = text.toString().trim().split(' ');
-  if (order === 'gone') deputies.nodeGone(Number(word));
+  if (order === 'gone') dead.add(Number(word));
 });
-process.stdin.on(
-  'end',
-  () =>
-    void deputies
-      .close()
-      .then(() => link.close())
-      .then(() => process.exit(0)),
-);
+process.stdin.on('end', async () => {
+  clearInterval(looks);
+  deputies.stop();
+  await hosting.leave();
+  await deputies.leave();
+  await link.close();
+  process.exit(0);
+});

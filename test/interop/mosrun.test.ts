@@ -407,7 +407,7 @@ describe('when an agent ends', () => {
     await expect.poll(() => existsSync(join(top, 'here')), { timeout: 10_000 }).toBe(true);
     await one.end('SIGKILL');
     one = new Agent(1);
-    expect(await job).toMatch(/^mosrun: the job is lost: the agent of this node was started again\n\[SIGKILL\]$/);
+    expect(await job).toMatch(/^mosrun: the job is lost: node 1, where it ran, does not have it any more\n\[SIGKILL\]$/);
     await one.heard('"ready"');
     expect(await sh('mosrun echo again')).toBe('again\n[0]');
   });

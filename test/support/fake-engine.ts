@@ -214,16 +214,22 @@ async function say(pages: TakePages, bytes: number): Promise<number> {
 }
 
 /** Streams that only have positions. */
-export const fakeAttach: Attach = (_job, from): Attached => ({
-  over: new Promise(() => {}),
-  pause() {},
-  standing: () => positionsOf(from),
-  unpause() {},
-  delivered: () => Promise.resolve(),
-  detach: (): Promise<StreamPositions> => Promise.resolve(positionsOf(from)),
-  resume() {},
-  release() {},
-  leave: () => Promise.resolve(),
-});
+export const fakeAttach: Attach = (job, from): Attached => {
+  let release = (): void => {};
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  return {
+    over: Promise.race([released, job.ended.then(() => {})]),
+    pause() {},
+    standing: () => positionsOf(from),
+    unpause() {},
+    delivered: () => Promise.resolve(),
+    detach: (): Promise<StreamPositions> => Promise.resolve(positionsOf(from)),
+    resume() {},
+    release,
+    leave: () => Promise.resolve(),
+  };
+};
 
 const positionsOf = (from: Parameters<Attach>[1]): StreamPositions => (typeof from === 'object' ? from : { input: 0, inputEnded: false, output: 0, errors: 0 });

@@ -1,52 +1,78 @@
 // Simulates nodes that move jobs, with the real driver and balancer, a fake engine, and unreliable links.
-import { type Moves, type MovesOptions, startMoves } from '../../src/agent/balancing/balancing.ts';
+
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Balancer } from '../../src/agent/balancing/balancing.ts';
+import { startBalancer } from '../../src/agent/balancing/balancing.ts';
 import type { MachineNow } from '../../src/agent/balancing/own.ts';
-import type { HomeJob } from '../../src/agent/home/home-table.ts';
-import type { JobSpec } from '../../src/agent/messages/job-spec.ts';
+import type { Following } from '../../src/agent/home/following.ts';
+import { followJobs } from '../../src/agent/home/following.ts';
+import { openHome } from '../../src/agent/home/home.ts';
+import type { HomeTable } from '../../src/agent/home/home-table.ts';
+import type { Hosting } from '../../src/agent/job/hosting.ts';
+import { hostJobs } from '../../src/agent/job/hosting.ts';
+import type { Known } from '../../src/agent/job/this-node.ts';
+import { rounds } from '../../src/agent/job/this-node.ts';
 import { noWishes, type Versions, type Wishes } from '../../src/agent/messages/luggage.ts';
 import type { Fault } from '../../src/agent/moves/departure.ts';
 import { noFlags } from '../../src/cluster/entry.ts';
+import { homeOf } from '../../src/cluster/job-id.ts';
 import { loadUnits } from '../../src/cluster/load.ts';
 import { FakeEngine, FakeWorld, fakeAttach, jobSpec } from './fake-engine.ts';
 import { FakeLinks } from './fake-links.ts';
+import { clockOf, fakeNode, versions } from './fake-node.ts';
 import { settle, VirtualTimers } from './virtual-timers.ts';
-
-export const versions: Versions = { agent: '0.1.0', kernel: '6.12.1', criu: '4.1.1', image: 'mos', features: ['sse', 'sse2'] };
 
 const memory = { total: 512 * 2 ** 20, free: 400 * 2 ** 20 };
 
 interface Node {
-  readonly id: number;
   readonly engine: FakeEngine;
-  readonly moves: Moves;
-  incarnation: number;
+  readonly hosting: Hosting;
+  readonly balancer: Balancer;
+  readonly table: HomeTable;
+  readonly following: Following;
 }
 
 export interface WorldOptions {
   readonly fault?: Fault;
   readonly versions?: (node: number) => Versions;
-  readonly policy?: 'run' | 'kill';
 }
+
+const incarnation = 7;
 
 export class MovesWorld {
   readonly timers = new VirtualTimers(1_000_000);
   readonly world = new FakeWorld();
   readonly links = new FakeLinks();
   readonly nodes = new Map<number, Node>();
-  /** Node on which each home believes its job to be. */
-  readonly homes = new Map<string, HomeJob>();
   readonly events: string[] = [];
   flags = new Map<number, Partial<typeof noFlags>>();
   private readonly deadSince = new Map<number, number>();
+  private readonly directory = mkdtempSync(join(tmpdir(), 'farm-moves-'));
 
   constructor(count: number, options: WorldOptions = {}) {
-    for (let id = 1; id <= count; id += 1) this.start(id, 7, options);
+    for (let id = 1; id <= count; id += 1) this.start(id, options);
   }
 
-  private start(id: number, incarnation: number, options: WorldOptions): void {
+  private start(id: number, options: WorldOptions): void {
+    const node = fakeNode(id, {
+      ...{ link: this.links.of(id), versions: options.versions?.(id) ?? versions, ...clockOf(this.timers) },
+      member: (other) => this.member(other),
+      log: (_level, event) => void this.events.push(event),
+    });
     const engine = new FakeEngine(this.world, id);
-    const moves = startMoves({
-      ...{ self: id, incarnation, link: this.links.of(id), engine, attach: fakeAttach, versions: options.versions?.(id) ?? versions },
+    const hosting = hostJobs(node, engine, fakeAttach, () => false);
+    const { table } = openHome(node, join(this.directory, String(id)));
+    const following = followJobs(node, table);
+    rounds(
+      node,
+      1000,
+      async () => following.recall(),
+      (reason) => this.world.faults.push(reason),
+    );
+    const balancer = startBalancer(node, hosting, {
+      ...{ incarnation, fault: options.fault, callTimes: () => new Map(), isSeated: () => false },
       machine: () => this.machine(id),
       views: () =>
         [...this.nodes.keys()]
@@ -56,24 +82,16 @@ export class MovesWorld {
             const usable = memory.free - memory.total / 20;
             return { ...machine, id: other, age: 500, load: loadUnits(runnable, 1, 10_000), memory: { total: memory.total, usable } };
           }),
-      member: (node) => {
-        const found = this.nodes.get(node);
-        if (found === undefined) return undefined;
-        const isDown = this.links.down.has(node);
-        if (isDown && !this.deadSince.has(node)) this.deadSince.set(node, this.timers.now());
-        return { incarnation: found.incarnation, state: isDown ? 'dead' : 'alive', since: this.deadSince.get(node) ?? 0 };
-      },
-      home: () => ({
-        jobs: new Map([...this.homes].filter(([, { spec }]) => spec.home === id)),
-        moved: (job, node) => this.change(job, { node }),
-        setOptions: (job, change) => this.change(job, { options: { ...noWishes, ...this.homes.get(job)?.options, ...change } }),
-      }),
-      onGuests: () => void this.events.push(`node ${id} has ${this.nodes.get(id)?.moves.guests()} guests`),
-      ...{ now: () => this.timers.now(), timers: this.timers, log: (_level: string, event: string) => void this.events.push(event) },
-      ...(options.fault === undefined ? {} : { fault: options.fault }),
-      ...(options.policy === undefined ? {} : { policy: options.policy }),
-    } satisfies MovesOptions);
-    this.nodes.set(id, { id, engine, moves, incarnation });
+    });
+    hosting.onChange(() => void this.events.push(`node ${id} has ${hosting.guests().length} guests`));
+    this.nodes.set(id, { engine, hosting, balancer, table, following });
+  }
+
+  private member(node: number): Known | undefined {
+    if (!this.nodes.has(node)) return undefined;
+    const isDown = this.links.down.has(node);
+    if (isDown && !this.deadSince.has(node)) this.deadSince.set(node, this.timers.now());
+    return { incarnation, state: isDown ? 'dead' : 'alive', since: this.deadSince.get(node) ?? 0 };
   }
 
   node(id: number): Node {
@@ -92,23 +110,21 @@ export class MovesWorld {
   async job(home: number, deputy: number, at: number | 'best' = home, wishes: Partial<Wishes> = {}): Promise<string> {
     const spec = jobSpec(home, deputy);
     const all = { ...noWishes, ...wishes };
-    const where = at === 'best' ? this.node(home).moves.place(spec, all) : at;
-    const { engine, moves } = this.node(where);
-    moves.admit(spec);
-    const job = await engine.start(spec);
-    moves.take(job, fakeAttach(job, undefined), all);
-    this.expect(spec, where, all);
+    const where = at === 'best' ? this.node(home).balancer.place(spec, all) : at;
+    if (!this.node(home).table.jobs.has(spec.id)) this.node(home).table.enter(spec, all, where);
+    await this.node(where).hosting.start(spec, all);
     return spec.id;
   }
 
-  /** The job's home waits for it, at that node. */
-  expect(spec: JobSpec, node: number, options: Wishes = noWishes): void {
-    this.homes.set(spec.id, { spec, options, node, moves: 0, state: 'running', began: 0, since: 0 });
+  /** Returns the node on which its home believes a job to be. */
+  believedAt(job: string): number {
+    return this.node(homeOf(job)).table.get(job).node;
   }
 
-  private change(job: string, change: Partial<HomeJob>): void {
-    const at = this.homes.get(job);
-    if (at !== undefined) this.homes.set(job, { ...at, ...change });
+  /** Returns the fate of the last request for a move of a job. */
+  asked(job: string): string {
+    const { table, following } = this.node(homeOf(job));
+    return following.asked(table.get(job));
   }
 
   /** Lets seconds pass, in each of which all jobs work. There are real sockets in between, so each second waits until nothing happens any more. */
@@ -125,6 +141,7 @@ export class MovesWorld {
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.nodes.values()].map(({ moves }) => moves.close()));
+    await Promise.all([...this.nodes.values()].map(({ balancer }) => balancer.close()));
+    rmSync(this.directory, { recursive: true, force: true });
   }
 }

@@ -1,10 +1,11 @@
 // Makes a job of a plain process: criu copies the program into namespaces of its own, and the old process goes on as its deputy. docs/adoption.md
 // The copy stands frozen until the deputy is in place. Any failure before that leaves the program as it was, also when this agent is killed.
+
 import { closeSync, constants, existsSync, openSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
-import { fields, perhaps, readJson, signed, text, whole } from '../../base/fields.ts';
+import { FarmError, sentence } from '../../base/errors.ts';
+import { readJson, signed, text, whole } from '../../base/fields.ts';
 import type { Log } from '../../base/log.ts';
 import { run } from '../../base/processes.ts';
 import { isJobId, type JobId } from '../../cluster/job-id.ts';
@@ -17,12 +18,15 @@ import type { Ends } from '../criu/holder.ts';
 import { forgetRecord } from '../criu/job-record.ts';
 import { launch } from '../criu/launch.ts';
 import { forgetSession, mendImages } from '../criu/mending.ts';
-import { statOf } from '../criu/processes.ts';
+import { statOf, textNow } from '../criu/processes.ts';
 import { checkSameFiles } from '../criu/same-files.ts';
 import { letSleepOn, sleepersOf } from '../criu/sleepers.ts';
 import { deputyOf } from '../home/specification.ts';
+import { ifGone } from '../job/absence.ts';
+import { replaceFile } from '../job/kept-file.ts';
 import type { RunningJob } from '../job/types.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
+import { optional, shape } from '../messages/shapes.ts';
 import { type Channel, channelWord } from './channels.ts';
 import { deputyScript } from './deputy-script.ts';
 import { cgroupsTop, holdTree, releaseTree } from './holding.ts';
@@ -39,12 +43,9 @@ export interface AdoptOptions {
   readonly log: Log;
 }
 
-/** The facts by which a program goes on as it was. `origin`: its cgroup. `start` and `nice`: its start time and its own nice value, once it is hurried. */
-interface Origin {
-  readonly origin: string;
-  readonly start?: number | undefined;
-  readonly nice?: number | undefined;
-}
+/** Reads the facts by which a program goes on as it was. `origin`: its cgroup. `start` and `nice`: its start time and its own nice value, once it is hurried. */
+const readOrigin = shape({ origin: text, start: optional(whole), nice: optional(signed) });
+type Origin = ReturnType<typeof readOrigin>;
 
 /** Files in the directory of a job that is being made: where its program came from, and that the deputy is in place. */
 const [originName, doneName] = ['origin.json', 'adopted'];
@@ -65,12 +66,12 @@ export async function adopt(spec: JobSpec, start: number, copied: () => void, op
 
   const copy = async (place: Place, ends: Ends): Promise<number> => {
     await makeDeputyFiles(options.deputies, spec);
-    await writeOrigin(place, { origin });
+    writeOrigin(place, { origin });
     const before = sleepersOf(treeOf(pid).flatMap((each) => numbersIn(`/proc/${each}/task`)));
     await holdTree(pid, held);
     channels = await survey(checkTree(pid, start, held));
     nice = commonNice(held.threads());
-    await writeOrigin(place, { origin, start, nice });
+    writeOrigin(place, { origin, start, nice });
     if (nice !== undefined) renice(held.threads(), hurriedNice);
     const images = join(place.directory, 'images');
     const sleepers = sleepersOf(held.threads(), before);
@@ -106,15 +107,7 @@ const heldIn = (origin: string, id: JobId): Cgroup => new Cgroup(join(origin, `f
 const helpersOf = (places: Places, id: JobId): Cgroup => dumperOf({ cgroup: cgroupOf(places, id), spec: { id } });
 const scriptIn = (deputies: string): string => join(deputies, '..', 'deputy.pl');
 
-async function writeOrigin({ directory }: Place, origin: Origin): Promise<void> {
-  await writeFile(join(directory, `${originName}.new`), JSON.stringify(origin));
-  await rename(join(directory, `${originName}.new`), join(directory, originName));
-}
-
-function readOrigin(value: unknown): Origin {
-  const from = fields(value, 'an origin');
-  return { origin: text(from, 'origin'), start: perhaps(from, 'start', whole), nice: perhaps(from, 'nice', signed) };
-}
+const writeOrigin = ({ directory }: Place, origin: Origin): void => replaceFile(join(directory, originName), JSON.stringify(origin));
 
 /** Runs a program in a cgroup that outlives the agent: a process that criu or the injection has half changed would be lost with them. */
 async function apart(group: Cgroup, program: string, args: readonly string[]): Promise<void> {
@@ -136,8 +129,8 @@ async function dump({ deputy }: JobSpec, held: Cgroup, images: string, channels:
   await mkdir(images, { mode: 0o700 });
   const external = [...new Set(channels.flatMap((each) => each.external ?? []))].flatMap((name) => ['--external', name]);
   const words = ['-t', String(deputy), '-D', images, '-o', 'criu.log', '--shell-job', '--freeze-cgroup', held.path, '--leave-running', ...external];
-  await apart(helpers, 'criu', ['dump', ...commonOptions, ...words]).catch(async (error: unknown) => {
-    throw criuError('job.immovable', 'made', `${await logIn(images)}\n${sentence(error)}`);
+  await apart(helpers, 'criu', ['dump', ...commonOptions, ...words]).catch((error: unknown) => {
+    throw criuError('job.immovable', 'made', `${logIn(images)}\n${sentence(error)}`);
   });
   if (channels.some(({ isTerminal }) => isTerminal)) await forgetSession(images);
   // criu would give the program a time namespace apart from the job's, and could never save both together. At home the clocks are the same anyway.
@@ -164,7 +157,7 @@ async function restore(places: Places, spec: JobSpec, place: Place, ends: Ends, 
     await place.cgroup.take(first);
     return first;
   } catch (error) {
-    const log = await logIn(images);
+    const log = logIn(images);
     throw log.includes('Error') ? criuError('job.unrestorable', 'made', log) : error;
   } finally {
     for (const fd of fds) closeSync(fd);
@@ -172,8 +165,8 @@ async function restore(places: Places, spec: JobSpec, place: Place, ends: Ends, 
 }
 
 /** Returns criu's log; an empty text if criu did not get so far. */
-function logIn(images: string): Promise<string> {
-  return readFile(join(images, 'criu.log'), 'utf8').catch((error: unknown) => (systemCode(error) === 'ENOENT' ? '' : Promise.reject(error)));
+function logIn(images: string): string {
+  return textNow(join(images, 'criu.log'));
 }
 
 /** Ends an adoption. Either the program's old descendants go, and the deputy's directory shows; or all of them go on where they were. */
@@ -183,7 +176,7 @@ async function finish(id: JobId, { origin, start, nice }: Origin, isAdopted: boo
   if (isAdopted) {
     await held.kill();
     // An agent that was killed may have got so far.
-    await rename(made, join(deputies, deputyOf(id))).catch((error: unknown) => (systemCode(error) === 'ENOENT' ? undefined : Promise.reject(error)));
+    await rename(made, join(deputies, deputyOf(id))).catch(ifGone);
   } else {
     // An injection that has failed has taken the first process out of `held` already.
     const pid = Number(deputyOf(id));

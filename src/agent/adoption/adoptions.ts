@@ -1,16 +1,21 @@
 // Keeps what this node knows of plain processes: which ones compute, what their users have asked for, and why an adoption has failed.
 // The balancer and /hpc see these processes as if they were jobs; one is adopted when it is to move. docs/adoption.md
+
 import { join } from 'node:path';
 import { FarmError, sentence } from '../../base/errors.ts';
 import type { Job } from '../../cluster/balancing/job.ts';
 import type { JobId } from '../../cluster/job-id.ts';
 import { statOf, textNow } from '../criu/processes.ts';
-import type { Deputies } from '../home/deputies.ts';
+import { callerOf } from '../home/deputy.ts';
+import type { HomeTable } from '../home/home-table.ts';
 import { mosrunNames } from '../home/mosrun-options.ts';
+import type { HomeFacts } from '../home/specification.ts';
+import { jobIdOf, specOf } from '../home/specification.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
-import type { Attached, RunningJob } from '../job/types.ts';
+import type { Hosting } from '../job/hosting.ts';
+import type { ThisNode } from '../job/this-node.ts';
 import type { Obstacle } from '../messages/jobs.ts';
-import { type Luggage, noWishes } from '../messages/luggage.ts';
+import { firstLuggage, noWishes } from '../messages/luggage.ts';
 import type { Adopting } from '../settings/openmosix-config.ts';
 import { type AdoptOptions, adopt } from './adopt.ts';
 import { type Computing, computed, readCounters } from './computing.ts';
@@ -25,19 +30,18 @@ const [lookEvery, steadyLeast] = [2000, 3000];
 const lookAge = { balancer: 30_000, hpc: 2000 };
 /** Shortest and longest pause after a failed adoption, in milliseconds. The pause doubles with each failure. */
 const [retryFirst, retryMax] = [30_000, 3_600_000];
+/** Most words of a command line that go into the job's description; they are for people only. */
+const wordsMax = 100;
 /** Memory that has to be free: the copy, with a part for criu's images, and criu itself. */
 const roomFor = (bytes: number): number => 1.25 * bytes + 32 * 2 ** 20;
 
 export interface AdoptionsOptions extends AdoptOptions {
-  readonly self: number;
   readonly which: Exclude<Adopting, 'off'>;
-  readonly home: () => Pick<Deputies, 'expect'>;
-  readonly idOf: (process: Pick<PlainProcess, 'pid' | 'start'>) => JobId;
-  /** Hands the new job to the balancer. */
-  readonly take: (job: RunningJob, attached: Attached, luggage: Luggage) => void;
+  readonly hosting: Pick<Hosting, 'take'>;
+  readonly table: HomeTable;
+  readonly facts: () => Promise<HomeFacts>;
   /** Returns the bytes of memory that are free. */
   readonly free: () => number;
-  readonly now: () => number;
 }
 
 export interface Adoptions {
@@ -70,8 +74,7 @@ interface Look {
   readonly obstacles: readonly Obstacle[];
 }
 
-export function startAdoptions(options: AdoptionsOptions): Adoptions {
-  const { self, now, log } = options;
+export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsOptions): Adoptions {
   const known = new Map<number, Known>();
   let computing: ReadonlyMap<number, Computing> = new Map();
   let lookedAt = Number.NEGATIVE_INFINITY;
@@ -130,7 +133,7 @@ export function startAdoptions(options: AdoptionsOptions): Adoptions {
       // The first move stands twice, once for the adoption. So half of the processor time counts for whether it pays.
       const past = { used: used / 2, since: Number.NEGATIVE_INFINITY, moves: 0, left: [], dirtyRate: 0, traffic: { node: self, ratio: 0 } };
       const cantMove = one.adopting === undefined ? [] : ['it is being adopted'];
-      return [{ id: options.idOf({ pid, start }), home: self, cpu, memory, ...past, locked: locks.has(pid), cantMove, allowed: undefined, recalled: false }];
+      return [{ id: jobIdOf(self, { pid, start }), home: self, cpu, memory, ...past, locked: locks.has(pid), cantMove, allowed: undefined, recalled: false }];
     });
   }
 
@@ -142,15 +145,16 @@ export function startAdoptions(options: AdoptionsOptions): Adoptions {
     const tree = checkTree(pid, one.start);
     await checkUntouched(tree);
     const wishes = { ...noWishes, locked: locks.has(pid) };
-    const expected = await options.home().expect(pid, wishes);
-    const { spec } = expected;
-    const job = await adopt(spec, one.start, expected.enter, options).catch((error: unknown) => {
-      expected.cancel();
+    const caller = await callerOf(pid, true);
+    const described = specOf({ id: jobIdOf(self, caller), caller, streams: 'separate' }, { args: caller.args.slice(0, wordsMax) }, await options.facts());
+    const spec = { ...described, environment: [], adopted: true };
+    // The job is entered before the process becomes the deputy, which no agent would take in otherwise.
+    const job = await adopt(spec, one.start, () => options.table.enter(spec, wishes, self), options).catch((error: unknown) => {
+      options.table.remove(spec.id);
       throw error;
     });
     log('info', 'adoption.done', { job: spec.id, user: spec.uid, processes: tree.length, ms: Math.round(now() - began) });
-    const luggage = { moves: 0, used: tree[0].ticks * 10, cpu: Math.max(1, computing.get(pid)?.cpu ?? 0), dirtyRate: 0, left: [], wishes, recalled: false };
-    options.take(job, await expected.attach(job), luggage);
+    options.hosting.take(job, undefined, { ...firstLuggage(wishes), used: tree[0].ticks * 10, cpu: Math.max(1, computing.get(pid)?.cpu ?? 0) });
     computing = without(pid);
     return spec.id;
   }

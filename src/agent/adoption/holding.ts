@@ -34,5 +34,5 @@ export async function holdTree(pid: number, held: Cgroup): Promise<void> {
 /** Puts all processes of `held` back into `origin`, where they run on. */
 export async function releaseTree(held: Cgroup, origin: Cgroup): Promise<void> {
   // A process that is still in `held` may start another one there, unless it is frozen.
-  for (let left = held.pidsIfThere(); left.length > 0; left = held.pidsIfThere()) for (const pid of left) await origin.take(pid);
+  for (let left = held.pids(); left.length > 0; left = held.pids()) for (const pid of left) await origin.take(pid);
 }

@@ -50,9 +50,9 @@ export function refusalsOf(tree: readonly PlainProcess[], agent: PlainProcess): 
 function ofEveryJob(tree: readonly PlainProcess[], maps: readonly string[]): readonly Obstacle[] {
   const processes = tree.map(({ pid, name, policy, status, descriptors }) => ({
     ...{ pid, name, policy, maps, locked: 0, lockLimit: undefined, tracer: Number(status.get('TracerPid') ?? 0), namespaces: [] },
-    files: descriptors.filter((each) => !isTerminal(each) && each.fd > 2).map(({ link }) => ({ path: link, mount: undefined })),
+    files: descriptors.filter((each) => !isTerminal(each) && each.fd > 2).map(({ link }) => ({ path: link })),
   }));
-  return obstaclesOf({ processes, sockets: new Map(), localMounts: new Map(), namespaces: [] });
+  return obstaclesOf({ processes, sockets: new Map(), namespaces: [] });
 }
 
 function ofProcess(process: PlainProcess, first: PlainProcess, agent: PlainProcess): readonly Obstacle[] {

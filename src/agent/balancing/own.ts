@@ -1,7 +1,10 @@
 // Describes this node for the balancer: how much its owner's programs want, and how much memory jobs may take.
 // docs/balancing.md.
-import type { Own } from '../../cluster/balancing/balance.ts';
+
+import type { Own, UnderWay } from '../../cluster/balancing/balance.ts';
+import type { Job } from '../../cluster/balancing/job.ts';
 import type { MoveRates } from '../../cluster/balancing/move-time.ts';
+import type { NodeView } from '../../cluster/balancing/node-view.ts';
 import type { AdminFlags } from '../../cluster/entry.ts';
 
 /** The machine at this moment, as the sampler measures it. */
@@ -18,6 +21,14 @@ export interface MachineNow {
   readonly memory: { readonly total: number; readonly free: number };
   /** PSI `some avg10` of memory, percent. */
   readonly memoryPressure: number;
+}
+
+/** All that the balancer's rules are told, each at the moment when it is asked for. */
+export interface Scene {
+  readonly own: () => Own;
+  readonly jobs: () => readonly Job[];
+  readonly views: () => readonly NodeView[];
+  readonly underWay: () => UnderWay;
 }
 
 /** Returns how many programs wanted a processor for each that had one. */

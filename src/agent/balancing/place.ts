@@ -1,12 +1,14 @@
-// Chooses the node where a new job of this home begins, and decides if this node takes a job of another home.
-import { FarmError } from '../../base/errors.ts';
-import { nothingUnderWay, type Own } from '../../cluster/balancing/balance.ts';
+// Chooses the node where a new job of this home begins.
+
+import { nothingUnderWay } from '../../cluster/balancing/balance.ts';
 import type { Job } from '../../cluster/balancing/job.ts';
 import type { NodeView } from '../../cluster/balancing/node-view.ts';
 import { places } from '../../cluster/balancing/placement.ts';
 import { standardSpeed } from '../../cluster/load.ts';
+import type { ThisNode } from '../job/this-node.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import type { Wishes } from '../messages/luggage.ts';
+import type { Scene } from './own.ts';
 
 /**
  * Time until a new job shows in the load that its node tells, in milliseconds: the job has to start and to be measured, and gossip has to arrive. Until then the
@@ -14,66 +16,26 @@ import type { Wishes } from '../messages/luggage.ts';
  */
 const unseen = 10_000;
 
-export interface Placer {
-  /** Returns the node for a new job of this home, among those that its user allows. */
-  place(spec: JobSpec, wishes: Wishes): number;
-  /** Throws `FarmError` `job.refused` if this node does not take a job of another home. */
-  admit(spec: JobSpec): void;
-}
+/** Returns a function that chooses the node for a new job, among those that its user allows. */
+export function placer({ self, now }: Pick<ThisNode, 'self' | 'now'>, scene: Scene): (spec: JobSpec, wishes: Wishes) => number {
+  /** The jobs that were placed a moment ago. */
+  let placed: readonly { readonly job: Job; readonly node: number }[] = [];
 
-export interface PlacerOptions {
-  readonly self: number;
-  readonly views: () => readonly NodeView[];
-  readonly own: () => Own;
-  readonly ruleJobs: () => readonly Job[];
-  readonly now: () => number;
-  readonly timers: { after(milliseconds: number, run: () => void): () => void };
-}
-
-export function placer({ self, views, own, ruleJobs, now, timers }: PlacerOptions): Placer {
-  const sent = new Map<number, number>();
-  const starting = new Map<string, Job>();
-
-  /** Changes the number of jobs that were sent to a node a moment ago. */
-  const count = (node: number, change: number): void => {
-    const left = (sent.get(node) ?? 0) + change;
-    if (left > 0) sent.set(node, left);
-    else sent.delete(node);
+  const withPlaced = (view: NodeView): NodeView => {
+    const count = placed.filter(({ node }) => node === view.id).length;
+    return count === 0 ? view : { ...view, load: view.load + (count * 100 * standardSpeed) / (view.cpus * view.speed) };
   };
 
-  /** Adds the load of the jobs that were sent to the node a moment ago. */
-  const withSent = (view: NodeView): NodeView => {
-    const more = ((sent.get(view.id) ?? 0) * 100 * standardSpeed) / (view.cpus * view.speed);
-    return more === 0 ? view : { ...view, load: view.load + more };
-  };
-
-  /** Returns the jobs of this node, with those that are starting and cannot be measured yet. */
-  const withStarting = (): readonly Job[] => {
-    const here = ruleJobs();
-    for (const { id } of here) starting.delete(id);
-    return [...here, ...starting.values()];
-  };
-
-  return {
-    place(spec, wishes) {
-      const job: Job = {
-        ...{ id: spec.id, home: self, cpu: 1, memory: 0, dirtyRate: 0, traffic: { node: self, ratio: 0 }, used: 0, since: now(), moves: 0, left: [] },
-        ...{ locked: false, cantMove: [], recalled: false, allowed: wishes.allowed === undefined ? undefined : new Set(wishes.allowed) },
-      };
-      const [node = self] = places(own(), withStarting(), job, views().map(withSent), nothingUnderWay, now());
-      if (node === self) {
-        starting.set(job.id, job);
-        timers.after(unseen, () => starting.delete(job.id));
-      } else {
-        count(node, 1);
-        timers.after(unseen, () => count(node, -1));
-      }
-      return node;
-    },
-    admit({ home }) {
-      const { flags } = own();
-      if (home === self || !(flags.block || flags.expel)) return;
-      throw new FarmError('job.refused', `node ${self} takes no jobs of other nodes`, 'somebody sits there, or mosctl noblock there allows them');
-    },
+  return ({ id }, wishes) => {
+    const here = scene.jobs();
+    placed = placed.filter(({ job }) => now() - job.since < unseen && !here.some((each) => each.id === job.id));
+    const starting = placed.filter(({ node }) => node === self).map(({ job }) => job);
+    const job: Job = {
+      ...{ id, home: self, cpu: 1, memory: 0, dirtyRate: 0, traffic: { node: self, ratio: 0 }, used: 0, since: now(), moves: 0, left: [] },
+      ...{ locked: false, cantMove: [], recalled: false, allowed: wishes.allowed === undefined ? undefined : new Set(wishes.allowed) },
+    };
+    const [node = self] = places(scene.own(), [...here, ...starting], job, scene.views().map(withPlaced), nothingUnderWay, now());
+    placed = [...placed, { job, node }];
+    return node;
   };
 }

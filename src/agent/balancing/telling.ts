@@ -1,84 +1,62 @@
 // Tells other nodes the news of their jobs that run here, and ends jobs that their home does not know any more.
 // The news goes over the link as `job.news`.
+
 import { sentence } from '../../base/errors.ts';
-import type { Log } from '../../base/log.ts';
 import { residencyOf } from '../../cluster/balancing/job.ts';
 import type { JobId } from '../../cluster/job-id.ts';
-import { type Hosted, type HostedJobs, ruleJob } from '../job/hosted.ts';
-import { ask, type Link } from '../link/link.ts';
+import { type Hosted, ruleJob } from '../job/hosted.ts';
+import type { ThisNode } from '../job/this-node.ts';
+import { ask } from '../link/link.ts';
 import { type JobNews, newsCall, newsMax, obstaclesMax } from '../messages/jobs.ts';
 
 /** Longest time between two messages to a home about a job, in milliseconds. */
 const newsAge = 5000;
-/** Number of times, and milliseconds, that a home has to deny a job before it is believed. */
-const deniedTimes = 3;
+/** Time for which a home has to deny a job before it is believed, in milliseconds. */
 const deniedFor = 10_000;
 
-export interface TellingOptions {
-  readonly jobs: HostedJobs;
-  readonly link: Link;
-  /** Returns the milliseconds of a clock that does not step. */
-  readonly now: () => number;
-  /** Returns true if the job runs here, and does not stand during a move. */
-  readonly runsHere: (id: JobId) => boolean;
-  readonly log: Log;
-}
-
-export interface Telling {
-  /** Sends out what is new. `thinks`: the last decision of this node's balancer. */
-  tell(thinks: string): Promise<void>;
-  /** Forgets what was said of a job, because that is not true any more: the next round says it anew. */
-  forget(id: JobId): void;
-}
-
-export function homesToTell({ jobs, link, now, runsHere, log }: TellingOptions): Telling {
-  const told = new Map<JobId, { readonly text: string; readonly at: number }>();
-  const denied = new Map<JobId, { readonly times: number; readonly since: number }>();
-
-  /** Tells each home of its jobs, in messages of at most `newsMax`. */
-  async function tell(thinks: string): Promise<void> {
-    const news = new Map<number, JobNews[]>();
-    for (const [id, hosted] of jobs) {
-      if (!runsHere(id)) continue;
-      const one = newsOf(hosted, thinks, now());
-      const text = JSON.stringify({ ...one, used: 0, cpu: Math.round(one.cpu * 10), memory: 0 });
-      const before = told.get(id);
-      if (before !== undefined && before.text === text && now() - before.at < newsAge) continue;
-      told.set(id, { text, at: now() });
-      const { home } = hosted.job.spec;
-      news.set(home, [...(news.get(home) ?? []), one]);
-    }
-    for (const id of told.keys()) if (!jobs.has(id)) told.delete(id);
-    await Promise.all([...news].map(([home, all]) => tellOne(home, all)));
-  }
-
+/** Returns a function that sends out what is new, with the last decision of the balancer. `runsHere` returns false for a job that stands during a move. */
+export function homesToTell(
+  { link, now, log }: ThisNode,
+  jobs: ReadonlyMap<JobId, Hosted>,
+  runsHere: (id: JobId) => boolean,
+): (thinks: string) => Promise<void> {
   async function tellOne(home: number, all: readonly JobNews[]): Promise<void> {
     try {
       for (let from = 0; from < all.length; from += newsMax) {
         const part = all.slice(from, from + newsMax);
         const { unknown } = await ask(link, home, newsCall, { jobs: part });
-        for (const { id } of part) await heed(id, unknown.includes(id));
+        for (const hosted of hostedOf(part)) await heed(hosted, unknown.includes(hosted.job.spec.id));
       }
     } catch (error) {
-      for (const { id } of all) told.delete(id);
+      for (const hosted of hostedOf(all)) hosted.told = undefined;
       log('debug', 'job.untold', { home, reason: sentence(error) });
     }
   }
 
+  const hostedOf = (news: readonly JobNews[]): readonly Hosted[] => news.flatMap(({ id }) => jobs.get(id) ?? []);
+
   /** Kills a job that its home has denied for long enough: that home lives and has no deputy for the job, so nobody waits for it. */
-  async function heed(id: JobId, isDenied: boolean): Promise<void> {
-    if (!isDenied) return void denied.delete(id);
-    told.delete(id);
-    const { times, since } = denied.get(id) ?? { times: 0, since: now() };
-    denied.set(id, { times: times + 1, since });
-    const hosted = jobs.get(id);
-    if (times + 1 < deniedTimes || now() - since < deniedFor || hosted === undefined) return;
-    denied.delete(id);
-    log('warn', 'job.homeless', { job: id, home: hosted.job.spec.home });
+  async function heed(hosted: Hosted, isDenied: boolean): Promise<void> {
+    hosted.heardAt = now();
+    hosted.deniedAt = isDenied ? (hosted.deniedAt ?? now()) : undefined;
+    if (hosted.deniedAt === undefined || now() - hosted.deniedAt < deniedFor) return;
+    log('warn', 'job.homeless', { job: hosted.job.spec.id, home: hosted.job.spec.home });
     await hosted.job.signal('SIGKILL');
   }
 
-  return { tell, forget: (id) => void told.delete(id) };
+  return async (thinks) => {
+    const news = new Map<number, JobNews[]>();
+    for (const [id, hosted] of jobs) {
+      if (!runsHere(id)) continue;
+      const one = newsOf(hosted, thinks, now());
+      const text = JSON.stringify({ ...one, used: 0, cpu: Math.round(one.cpu * 10), memory: 0 });
+      if (hosted.told?.text === text && now() - hosted.told.at < newsAge) continue;
+      hosted.told = { text, at: now() };
+      const { home } = hosted.job.spec;
+      news.set(home, [...(news.get(home) ?? []), one]);
+    }
+    await Promise.all([...news].map(([home, all]) => tellOne(home, all)));
+  };
 }
 
 /** Longest sentence in the news, in characters. */

@@ -1,7 +1,9 @@
 // Restores a job for which no terminal is open any more: runs `mosrun -R` as the job's user, in the background.
 // This mosrun has a service of its own, which outlives the agent (systemd-run(1)).
+
 import { run } from '../../base/processes.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
+import { keyOf } from './record.ts';
 import type { Store } from './store.ts';
 
 /** Time limit for systemd, in milliseconds. It answers when the service has been started; a busy old machine takes seconds. */
@@ -9,7 +11,8 @@ const patience = 60_000;
 const mosrun = '/usr/bin/mosrun';
 
 /** Starts the service. The job's output is appended to a file beside its checkpoints. Throws `FarmError` `program.failed`. */
-export async function adoptByService(store: Store, spec: JobSpec, key: string): Promise<void> {
+export async function adoptByService(store: Store, spec: JobSpec): Promise<void> {
+  const key = keyOf(spec);
   const output = await store.outputOf(key);
   const properties = ['StandardInput=null', `StandardOutput=append:${output}`, `StandardError=append:${output}`];
   // The unit's name has the number of the life that begins, because systemd takes each name once.

@@ -1,45 +1,37 @@
 // The file `checkpoint.json` beside a checkpoint's images: all that another node needs to restore the job.
 // The agent that makes the checkpoint writes the file, and agents of other nodes read it.
+
 import { fields, malformed, whole } from '../../base/fields.ts';
 import { mismatch } from '../job/versions.ts';
 import { type JobSpec, readSpec } from '../messages/job-spec.ts';
-import { type Luggage, readLuggage, readPositions, readVersions, type StreamPositions, type Versions } from '../messages/luggage.ts';
+import { readLuggage, readPositions, readVersions, type Versions } from '../messages/luggage.ts';
+import { inner, shape, wholeIn } from '../messages/shapes.ts';
 
-export interface Checkpoint {
+const readFields = shape({
   /** Number of the checkpoint: 1 for the first of a job, and then upwards. */
-  readonly number: number;
-  readonly spec: JobSpec;
+  number: wholeIn(1),
+  spec: inner(readSpec),
   /** Positions of the job's streams at that moment; the home has had all that the job had written. */
-  readonly positions: StreamPositions;
-  readonly luggage: Luggage;
-  /** Id of the node that made the checkpoint; `versions`: that node's kernel, criu and processor. */
-  readonly node: number;
-  readonly versions: Versions;
+  positions: inner(readPositions),
+  luggage: inner(readLuggage),
+  /** Id of the node that made the checkpoint, and that node's kernel, criu and processor. */
+  node: wholeIn(1),
+  versions: inner(readVersions),
   /** Time of the checkpoint, in milliseconds since the epoch. */
-  readonly at: number;
+  at: whole,
   /** Size of all files of the checkpoint. */
-  readonly bytes: number;
-}
-
-/** Throws `WireError` `shape`. */
-export function readCheckpoint(value: unknown): Checkpoint {
-  const from = fields(value, 'a checkpoint');
-  const positions = readPositions(from.get('positions'));
-  if (from.get('format') !== format) throw malformed('format', `not ${format}`);
-  return {
-    number: whole(from, 'number', 1),
-    spec: readSpec(from.get('spec')),
-    positions,
-    luggage: readLuggage(from.get('luggage')),
-    node: whole(from, 'node', 1),
-    versions: readVersions(from, 'versions'),
-    at: whole(from, 'at'),
-    bytes: whole(from, 'bytes'),
-  };
-}
+  bytes: whole,
+});
+export type Checkpoint = ReturnType<typeof readFields>;
 
 /** Version of this file's contents. */
 const format = 1;
+
+/** Throws `WireError` `shape`. */
+export function readCheckpoint(value: unknown): Checkpoint {
+  if (fields(value, 'a checkpoint').get('format') !== format) throw malformed('format', `not ${format}`);
+  return readFields(value);
+}
 
 export function checkpointText(checkpoint: Checkpoint): string {
   return `${JSON.stringify({ format, ...checkpoint }, undefined, 1)}\n`;

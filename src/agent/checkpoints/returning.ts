@@ -1,13 +1,15 @@
 // Lets jobs of this home go on from their last checkpoint, after their node was lost or when somebody asks for it.
 // The next life of such a job begins on the best node that can restore it.
+
 import { FarmError, sentence } from '../../base/errors.ts';
-import type { Log } from '../../base/log.ts';
 import type { JobId } from '../../cluster/job-id.ts';
-import type { Deputies } from '../home/deputies.ts';
+import type { Home } from '../home/home.ts';
 import type { HomeJob } from '../home/home-table.ts';
-import { answer, ask, type Link } from '../link/link.ts';
+import type { ThisNode } from '../job/this-node.ts';
+import { answer, ask } from '../link/link.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import { discardCall, holdsCall, keepCall, restorableCall, restoreCall } from '../messages/jobs.ts';
+import type { Wishes } from '../messages/luggage.ts';
 import { keyOf } from './record.ts';
 import type { Store } from './store.ts';
 
@@ -19,48 +21,29 @@ const settling = 10_000;
 /** Most nodes on which one job is tried, among those that say that they can restore it. So many are asked at a time. */
 const triesMax = 8;
 
-export interface ReturningOptions {
-  readonly self: number;
-  readonly store: Store;
-  readonly link: Link;
-  readonly deputies: () => Pick<Deputies, 'jobs' | 'lives' | 'keep' | 'giveUp' | 'discard'>;
-  /** Returns the node where a job of this home would do best. */
-  readonly place: (job: HomeJob) => number;
-  /** Returns the nodes that live, without this one. */
-  readonly others: () => readonly number[];
-  readonly after: (milliseconds: number, run: () => void) => void;
-  readonly log: Log;
-}
+/** `place` returns the node where a job of this home would do best. */
+export function returner(
+  { self, link, others, after, log }: ThisNode,
+  home: Pick<Home, 'table' | 'streamsOf' | 'giveUp'>,
+  store: Store,
+  place: (spec: JobSpec, wishes: Wishes) => number,
+) {
+  const { table } = home;
+  /** Jobs that are being restored. */
+  const returning = new Set<JobId>();
 
-export interface Returning {
-  /** Reports that the node of this job is lost. Returns true if the job will be restored from a checkpoint. */
-  lost(job: HomeJob): boolean;
-  /**
-   * Takes a job back to its last checkpoint, on that node or where it does best, and returns the node. Throws `FarmError`; the running copy goes on if nothing
-   * has begun.
-   */
-  back(id: JobId, node: number | undefined): Promise<number>;
-}
-
-export function returner({ self, store, link, deputies, place, others, after, log }: ReturningOptions): Returning {
-  /** Jobs that are being restored. `isLost`: the node that had it was lost meanwhile. */
-  const returning = new Map<JobId, { isLost: boolean }>();
-
+  // The home keeps all that goes to a job from a checkpoint on, to send it again.
   answer(link, keepCall, (from, { job: id, life, from: offsets, made }) => {
-    const job = deputies().jobs.get(id);
-    if (job === undefined || job.node !== from || (job.spec.life ?? 0) !== life) throw new FarmError('job.unknown', `node ${self} has no such job there`);
-    deputies().keep(id, offsets, made === undefined ? undefined : { ...made, node: from });
-  });
-
-  answer(link, discardCall, async (from, { job: id, home }) => {
-    if (home !== from || !id.startsWith(`${from}-`)) throw new FarmError('job.home', `node ${from} discards a job of another`);
-    await deputies().discard(id);
+    const job = table.get(id);
+    if (job.node !== from || (job.spec.life ?? 0) !== life) throw new FarmError('job.unknown', `node ${self} has no such job there`);
+    home.streamsOf(id).keep(offsets);
+    table.change(job, { checkpoint: made === undefined ? (job.checkpoint ?? 'kept') : { ...made, node: from } });
   });
 
   /** Returns the nodes that may run the job: the best, those that live, this one; without the lost one. */
   function nodesFor(job: HomeJob, lost?: number): readonly number[] {
     const { allowed } = job.options;
-    return [...new Set([place(job), ...others(), self])].filter((node) => node !== lost && (allowed === undefined || allowed.includes(node)));
+    return [...new Set([place(job.spec, job.options), ...others(), self])].filter((node) => node !== lost && (allowed === undefined || allowed.includes(node)));
   }
 
   /** Claims the job's next life, which only one node can begin. */
@@ -76,7 +59,8 @@ export function returner({ self, store, link, deputies, place, others, after, lo
     let isUnknown = false;
     let failure: unknown = nowhere();
     for (const node of nodes) {
-      deputies().lives(spec.id, spec, node);
+      // Streams of an earlier life are refused from now on.
+      table.change(table.get(spec.id), { spec, node, moves: job.moves + 1, state: 'starting', since: Date.now() });
       try {
         await ask(link, node, restoreCall, { spec });
         return node;
@@ -85,7 +69,7 @@ export function returner({ self, store, link, deputies, place, others, after, lo
         log('warn', 'job.unrestored', { job: spec.id, node, reason: sentence(error) });
         // The job may run there all the same: the claim of a later life makes that copy worthless.
         isUnknown = error instanceof FarmError && error.code === 'link.cut';
-        if (isUnknown) spec = await nextLife({ ...job, spec });
+        if (isUnknown) spec = await nextLife(job);
       }
     }
     if (!isUnknown) await store.release(keyOf(spec), spec.life ?? 0);
@@ -103,22 +87,18 @@ export function returner({ self, store, link, deputies, place, others, after, lo
     }
   }
 
-  /** Returns the job. Throws if it cannot go back now, or not to that node. */
-  function toGoBack(id: JobId, node: number | undefined): HomeJob {
-    const job = deputies().jobs.get(id);
-    if (job === undefined) throw new FarmError('job.unknown', 'this job has ended');
+  /**
+   * Takes a job back to its last checkpoint, on that node or where it does best, and returns the node. Throws `FarmError`; the running copy goes on if nothing
+   * has begun.
+   */
+  async function back(id: JobId, node: number | undefined): Promise<number> {
+    const job = table.get(id);
     if (returning.has(id)) throw new FarmError('job.returning', 'it is being made again already', 'say it again in a second');
     if (node !== undefined && node !== self && !others().includes(node)) throw new FarmError('node.down', `node ${node} is not up`, 'farm status shows it');
-    return job;
-  }
-
-  async function back(id: JobId, node: number | undefined): Promise<number> {
-    const job = toGoBack(id, node);
-    const state = { isLost: false };
-    returning.set(id, state);
+    returning.add(id);
     let isDiscarded = false;
     try {
-      await ensureSaved(job, `farm job checkpoint ${id} makes one`);
+      await store.newest(job.spec);
       const able = await ableOf(job, node === undefined ? nodesFor(job) : [node]);
       // A job whose named node fails does better on another node than nowhere.
       const rest = node === undefined ? [] : await ableOf(job, nodesFor(job)).catch(() => []);
@@ -128,20 +108,13 @@ export function returner({ self, store, link, deputies, place, others, after, lo
       isDiscarded = true;
       return await begin(job, next, [...new Set([...able, ...rest])]);
     } catch (error) {
-      if (!deputies().jobs.has(id))
+      if (!table.jobs.has(id))
         await store.forget(keyOf(job.spec)); // the job has ended by itself meanwhile
-      else if (isDiscarded) deputies().giveUp(id, sentence(error));
+      else if (isDiscarded) home.giveUp(id, sentence(error));
       throw error;
     } finally {
       returning.delete(id);
-      const current = deputies().jobs.get(id);
-      if (state.isLost && current?.node === job.node) lost(current);
     }
-  }
-
-  async function ensureSaved({ spec }: HomeJob, hint: string): Promise<void> {
-    const [newest] = await store.checkpoints(keyOf(spec));
-    if (newest === undefined) throw new FarmError('checkpoint.none', `there is no checkpoint of job ${spec.id}`, hint);
   }
 
   /** Returns the nodes that say that they can restore the job, the best first, until there are enough. Throws the reason why the first cannot. */
@@ -166,38 +139,31 @@ export function returner({ self, store, link, deputies, place, others, after, lo
   }
 
   async function recover(job: HomeJob): Promise<void> {
-    const { id } = job.spec;
-    try {
-      const [newest] = await store.checkpoints(keyOf(job.spec));
-      if (newest === undefined) throw new FarmError('checkpoint.none', `node ${job.node}, where it ran, is down, and there is no checkpoint of it yet`);
-      const able = await ableOf(job, nodesFor(job, job.node === self ? undefined : job.node));
-      await begin(job, await nextLife(job), able);
-    } catch (error) {
-      deputies().giveUp(id, sentence(error));
-    } finally {
-      returning.delete(id);
-    }
+    const [newest] = await store.checkpoints(keyOf(job.spec));
+    if (newest === undefined) throw new FarmError('checkpoint.none', `node ${job.node}, where it ran, is down, and there is no checkpoint of it yet`);
+    const able = await ableOf(job, nodesFor(job, job.node === self ? undefined : job.node));
+    await begin(job, await nextLife(job), able);
   }
 
-  function lost(job: HomeJob): boolean {
+  /** Reports that a job is lost, as often as the caller likes. Returns true if the job will be restored from a checkpoint. */
+  function returns(job: HomeJob): boolean {
+    const {
+      spec: { id },
+      node,
+      heardAt,
+    } = job;
     if (job.checkpoint === undefined && job.options.checkpoint === undefined) return false;
-    const { id } = job.spec;
-    const state = returning.get(id);
-    if (state !== undefined) {
-      state.isLost = true;
-      return true;
-    }
-    returning.set(id, { isLost: false });
-    log('warn', 'job.returning', { job: id, node: job.node });
-    after(settling, () => {
-      const current = deputies().jobs.get(id);
-      if (current === undefined || current.node !== job.node) returning.delete(id);
-      else void recover(current);
+    if (returning.has(id)) return true;
+    returning.add(id);
+    log('warn', 'job.returning', { job: id, node });
+    after(settling, async () => {
+      if (table.jobs.has(id) && job.heardAt === heardAt) await recover(job).catch((error: unknown) => home.giveUp(id, sentence(error)));
+      returning.delete(id);
     });
     return true;
   }
 
-  return { lost, back };
+  return { returns, back };
 }
 
 function nowhere(): FarmError {

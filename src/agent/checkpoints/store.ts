@@ -1,13 +1,16 @@
 // Keeps checkpoints in a directory that all nodes share, with a directory in it for each job.
 // A checkpoint is written beside, synced, and renamed, so that there is a whole one or none. A node that makes a job again makes `life.N` first, with what the
 // job will be. Only one node can: rename(2) to a directory that is there and not empty fails, over NFS too.
+
 import { randomUUID } from 'node:crypto';
 import { mkdir, open, readdir, readFile, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FarmError, sentence, systemCode, WireError } from '../../base/errors.ts';
-import { fields, perhaps, readJson, whole } from '../../base/fields.ts';
+import { readJson } from '../../base/fields.ts';
 import { isJobId, type JobId } from '../../cluster/job-id.ts';
+import { ifGone } from '../job/absence.ts';
 import { type JobSpec, readSpec } from '../messages/job-spec.ts';
+import { inner, optional, shape, wholeIn } from '../messages/shapes.ts';
 import { type Checkpoint, checkpointText, keyOf, readCheckpoint } from './record.ts';
 
 const recordName = 'checkpoint.json';
@@ -30,45 +33,20 @@ export interface Kept extends Checkpoint {
   readonly directory: string;
 }
 
-export interface Store {
-  /** Returns the keys of the jobs of which there is something. */
-  keys(): Promise<readonly string[]>;
-  /** Returns the whole checkpoints of a job, the newest first. */
-  checkpoints(key: string): Promise<readonly Kept[]>;
-  /** Begins a new checkpoint, for a job of so many bytes. Drafts that were left unfinished are swept. Throws `FarmError` `checkpoint.full`. */
-  begin(key: string, memory: number): Promise<Draft>;
-  /** Claims the life of a job that `spec` describes. Returns true if this node may restore the job for that life, which only one node ever may. */
-  claim(key: string, spec: JobSpec): Promise<boolean>;
-  /** Gives a claimed life back, of which nothing came: another node may try. */
-  release(key: string, life: number): Promise<void>;
-  /** Returns the job as the last claimed life describes it, or, if there is none, its newest checkpoint; undefined if there is nothing of it. */
-  current(key: string): Promise<JobSpec | undefined>;
-  /** Finds the job that has this id now, or had it first. Returns undefined if there is nothing of such a job. */
-  find(id: JobId): Promise<{ readonly key: string; readonly spec: JobSpec } | undefined>;
-  /** Returns true if a node has claimed a later life of the job: the copy with this `spec` is not the job any more. */
-  isSuperseded(spec: JobSpec): Promise<boolean>;
-  /** Removes the checkpoints of a job that has ended. If no terminal was open for it, its output and its exit status stay, for its user to read. */
-  ended(key: string, status: number): Promise<void>;
-  remove(key: string): Promise<void>;
-  /** Returns the milliseconds since anything of the job was made, by the server's clock: a node's clock may have no battery. */
-  idle(key: string): Promise<number>;
-  /** Marks a job that somebody still wants, as if something of it had just been made. */
-  renew(key: string): Promise<void>;
-  /** Removes a job that will not be restored any more, except for the output that it wrote without a terminal. */
-  forget(key: string): Promise<void>;
-  /** Returns the file for the output of a job for which no terminal is open. */
-  outputOf(key: string): Promise<string>;
-  /** Returns, for such a job, the file with its output, what the job was, and its status once it has ended. */
-  endOf(key: string): Promise<{ readonly output: string; readonly spec: JobSpec | undefined; readonly status: number | undefined } | undefined>;
+export type Store = ReturnType<typeof openStore>;
+
+export function noCheckpoint(id: JobId): FarmError {
+  return new FarmError('checkpoint.none', `there is no checkpoint of job ${id}`, 'mosrun -A MINUTES makes some, farm job checkpoint one');
 }
 
 /** Opens the store. `ready` returns the directory, mounted. Every function throws what `ready` throws, and system errors. */
-export function openStore(ready: () => Promise<string>): Store {
+export function openStore(ready: () => Promise<string>) {
   const placeOf = async (key: string): Promise<string> => {
     if (!isJobId(key)) throw new FarmError('job.id', `"${key.slice(0, 80)}" is no job's id`);
     return join(await ready(), key);
   };
 
+  /** Returns the whole checkpoints of a job, the newest first. */
   async function checkpoints(key: string): Promise<readonly Kept[]> {
     const place = await placeOf(key);
     const found: Kept[] = [];
@@ -80,6 +58,7 @@ export function openStore(ready: () => Promise<string>): Store {
     return found;
   }
 
+  /** Returns the job as the last claimed life describes it, or, if there is none, its newest checkpoint; undefined if there is nothing of it. */
   async function current(key: string): Promise<JobSpec | undefined> {
     const place = await placeOf(key);
     const lives = (await namesIn(place)).map((name) => Number(/^life\.(\d{1,9})$/.exec(name)?.[1] ?? 0));
@@ -88,12 +67,19 @@ export function openStore(ready: () => Promise<string>): Store {
     return text === undefined ? (await checkpoints(key))[0]?.spec : readJson(text, readSpec);
   }
 
+  /** Returns the keys of the jobs of which there is something. */
   const keys = async (): Promise<readonly string[]> => (await namesIn(await ready())).filter(isJobId);
 
   return {
-    keys,
-    checkpoints,
-    async begin(key, memory) {
+    ...{ keys, checkpoints, current },
+    /** Returns the newest checkpoint of a job. Throws `FarmError` `checkpoint.none`. */
+    async newest(spec: JobSpec): Promise<Kept> {
+      const [newest] = await checkpoints(keyOf(spec));
+      if (newest === undefined) throw noCheckpoint(spec.id);
+      return newest;
+    },
+    /** Begins a new checkpoint, for a job of so many bytes. Drafts that were left unfinished are swept. Throws `FarmError` `checkpoint.full`. */
+    async begin(key: string, memory: number): Promise<Draft> {
       const top = await ready();
       const { bavail, bsize } = await statfs(top);
       if (bavail * bsize < memory + reserve) {
@@ -107,7 +93,7 @@ export function openStore(ready: () => Promise<string>): Store {
       const place = await placeOf(key);
       await mkdir(place, { recursive: true, mode: 0o700 });
       const names = await namesIn(place);
-      for (const name of names) if (name.endsWith(partial)) await rm(join(place, name), { recursive: true, force: true });
+      for (const name of names) if (name.endsWith(partial)) await remove(place, name);
       const number = (numbersIn(names).at(-1) ?? 0) + 1;
       const directory = join(place, `${number}${partial}`);
       await mkdir(directory, { mode: 0o700 });
@@ -123,13 +109,14 @@ export function openStore(ready: () => Promise<string>): Store {
           await rename(directory, join(place, String(number)));
           await sync(place);
           const old = numbersIn(await namesIn(place)).slice(0, -keptOf);
-          for (const each of old) await rm(join(place, String(each)), { recursive: true, force: true });
+          for (const each of old) await remove(place, String(each));
           return whole;
         },
-        drop: () => rm(directory, { recursive: true, force: true }),
+        drop: () => remove(directory),
       };
     },
-    async claim(key, spec) {
+    /** Claims the life of a job that `spec` describes. Returns true if this node may restore the job for that life, which only one node ever may. */
+    async claim(key: string, spec: JobSpec): Promise<boolean> {
       const place = await placeOf(key);
       const ours = join(place, `claim.${spec.id}.${randomUUID()}${partial}`);
       try {
@@ -138,34 +125,38 @@ export function openStore(ready: () => Promise<string>): Store {
         await rename(ours, join(place, `${lifeName}${spec.life ?? 0}`));
         return true;
       } catch (error) {
-        await rm(ours, { recursive: true, force: true });
+        await remove(ours);
         if (['EEXIST', 'ENOTEMPTY', 'ENOENT'].includes(systemCode(error) ?? '')) return false;
         throw error;
       }
     },
-    release: async (key, life) => rm(join(await placeOf(key), `${lifeName}${life}`), { recursive: true, force: true }),
-    current,
-    async find(id) {
+    /** Gives a claimed life back, of which nothing came: another node may try. */
+    release: async (key: string, life: number): Promise<void> => remove(await placeOf(key), `${lifeName}${life}`),
+    /** Finds the job that has this id now, or had it first. Returns undefined if there is nothing of such a job. */
+    async find(id: JobId): Promise<{ readonly key: string; readonly spec: JobSpec } | undefined> {
       for (const key of new Set([id, ...(await keys())])) {
         const spec = await current(key);
         if (spec !== undefined && (spec.id === id || key === id)) return { key, spec };
       }
       return undefined;
     },
-    isSuperseded: async (spec) => ((await current(keyOf(spec)))?.life ?? 0) > (spec.life ?? 0),
-    async ended(key, status) {
+    /** Returns true if a node has claimed a later life of the job: the copy with this `spec` is not the job any more. */
+    isSuperseded: async (spec: JobSpec): Promise<boolean> => ((await current(keyOf(spec)))?.life ?? 0) > (spec.life ?? 0),
+    /** Removes the checkpoints of a job that has ended. If no terminal was open for it, its output and its exit status stay, for its user to read. */
+    async ended(key: string, status: number): Promise<void> {
       const place = await placeOf(key);
       const names = await namesIn(place);
-      if (!names.includes(outputName)) return await rm(place, { recursive: true, force: true });
+      if (!names.includes(outputName)) return await remove(place);
       const spec = await current(key);
       // Readers, such as farm job list, find the whole file or none.
       const beside = join(place, `${statusName}${partial}`);
       await writeFile(beside, JSON.stringify({ status, spec }), { mode: 0o600 });
       await rename(beside, join(place, statusName));
-      for (const name of names) if (name !== outputName && name !== statusName) await rm(join(place, name), { recursive: true, force: true });
+      for (const name of names) if (name !== outputName && name !== statusName) await remove(place, name);
     },
-    remove: async (key) => rm(await placeOf(key), { recursive: true, force: true }),
-    async idle(key) {
+    remove: async (key: string): Promise<void> => remove(await placeOf(key)),
+    /** Returns the milliseconds since anything of the job was made, by the server's clock: a node's clock may have no battery. */
+    async idle(key: string): Promise<number> {
       const place = await placeOf(key);
       const made = await Promise.all([place, ...(await namesIn(place)).map((name) => join(place, name))].map(changedAt));
       const clock = join(await ready(), clockName);
@@ -173,23 +164,27 @@ export function openStore(ready: () => Promise<string>): Store {
       await writeFile(clock, '', { mode: 0o600 }); // made anew, so the time is the server's
       return (await changedAt(clock)) - Math.max(...made);
     },
-    async renew(key) {
+    /** Marks a job that somebody still wants, as if something of it had just been made. */
+    async renew(key: string): Promise<void> {
       const mark = join(await placeOf(key), `renewed${partial}`);
       await writeFile(mark, '', { mode: 0o600 }); // this changes the directory, at the server's time
       await rm(mark, { force: true });
     },
-    async forget(key) {
+    /** Removes a job that will not be restored any more, except for the output that it wrote without a terminal. */
+    async forget(key: string): Promise<void> {
       const place = await placeOf(key);
       const names = await namesIn(place);
-      if (!names.includes(outputName)) return await rm(place, { recursive: true, force: true });
-      for (const name of names) if (name !== outputName) await rm(join(place, name), { recursive: true, force: true });
+      if (!names.includes(outputName)) return await remove(place);
+      for (const name of names) if (name !== outputName) await remove(place, name);
     },
-    async outputOf(key) {
+    /** Returns the file for the output of a job for which no terminal is open. */
+    async outputOf(key: string): Promise<string> {
       const place = await placeOf(key);
       await mkdir(place, { recursive: true, mode: 0o700 });
       return join(place, outputName);
     },
-    async endOf(key) {
+    /** Returns, for such a job, the file with its output, what the job was, and its status once it has ended. */
+    async endOf(key: string): Promise<{ readonly output: string; readonly spec: JobSpec | undefined; readonly status: number | undefined } | undefined> {
       const place = await placeOf(key);
       const names = await namesIn(place);
       if (!names.includes(outputName)) return undefined;
@@ -197,7 +192,7 @@ export function openStore(ready: () => Promise<string>): Store {
       if (!names.includes(statusName)) return { output, spec: undefined, status: undefined };
       const text = await textIfThere(join(place, statusName));
       if (text === undefined) return undefined;
-      return { output, ...readJson(text, readEnd) };
+      return { output, spec: undefined, ...readJson(text, readEnd) };
     },
   };
 }
@@ -212,10 +207,7 @@ const outputName = 'output';
 const statusName = 'status';
 
 /** Reads the file `status`: the exit status of a job that ended without a terminal, and its specification. */
-function readEnd(value: unknown): { readonly spec: JobSpec | undefined; readonly status: number } {
-  const end = fields(value, 'an end');
-  return { spec: perhaps(end, 'spec', (all, name) => readSpec(all.get(name))), status: whole(end, 'status', 0, 255) };
-}
+const readEnd = shape({ spec: optional(inner(readSpec)), status: wholeIn(0, 255) });
 
 function numbersIn(names: readonly string[]): readonly number[] {
   return names
@@ -229,22 +221,16 @@ async function changedAt(path: string): Promise<number> {
 }
 
 async function namesIn(directory: string): Promise<readonly string[]> {
-  try {
-    return await readdir(directory);
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return [];
-    throw error;
-  }
+  return (await readdir(directory).catch(ifGone)) ?? [];
 }
 
 /** Returns undefined for a file that is gone: jobs end, and their users clear away. */
-async function textIfThere(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+function textIfThere(path: string): Promise<string | undefined> {
+  return readFile(path, 'utf8').catch(ifGone);
+}
+
+function remove(...parts: readonly string[]): Promise<void> {
+  return rm(join(...parts), { recursive: true, force: true });
 }
 
 /** Returns undefined for a record that is missing or not what it should be: there may be another checkpoint. */

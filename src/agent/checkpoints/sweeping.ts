@@ -1,9 +1,11 @@
 // Removes checkpoints that nobody has claimed for a week.
 // The home of such a job was booted anew and has forgotten the job, or is gone. A home marks the checkpoints of its jobs once a day, so that they stay while its
 // agent is being started again, or while the node that sweeps cannot reach the home.
+
 import { FarmError, sentence } from '../../base/errors.ts';
-import type { Log } from '../../base/log.ts';
-import { ask, type Link } from '../link/link.ts';
+import type { JobId } from '../../cluster/job-id.ts';
+import type { ThisNode } from '../job/this-node.ts';
+import { ask } from '../link/link.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import { homeCall } from '../messages/jobs.ts';
 import type { Store } from './store.ts';
@@ -16,19 +18,8 @@ export const unclaimedFor: number = 7 * 24 * 3600 * 1000;
 
 const renewedAfter = 24 * 3600 * 1000;
 
-export interface SweepingOptions {
-  readonly self: number;
-  readonly store: Pick<Store, 'keys' | 'current' | 'idle' | 'renew' | 'forget'>;
-  /** Returns true for a job of this home that is known here. */
-  readonly isOwn: (id: string) => boolean;
-  /** Returns the nodes that live, without this one. */
-  readonly others: () => readonly number[];
-  readonly link: Pick<Link, 'call'>;
-  readonly log: Log;
-}
-
 /** Returns a function that looks at all checkpoints once. Any node may call it, and it does no harm if several do. Throws what the store throws. */
-export function sweeper({ self, store, isOwn, others, link, log }: SweepingOptions): () => Promise<void> {
+export function sweeper({ self, others, link, log }: ThisNode, store: Store, isOwn: (id: JobId) => boolean): () => Promise<void> {
   async function isClaimed({ id, home }: JobSpec): Promise<boolean> {
     if (home === self) return isOwn(id);
     if (!others().includes(home)) return false;

@@ -1,5 +1,6 @@
 // Receives a job that moves to this node, or restores a job from a checkpoint.
 // Rounds of pages arrive first, then the other images. criu restores the job from them, and the job stands frozen until `run`.
+
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
@@ -9,12 +10,13 @@ import { readJson } from '../../base/fields.ts';
 import type { ArrivingJob, LargeImage } from '../job/types.ts';
 import { hurried } from '../machine/precedence.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
-import { type Body, holders, makePlace, type Place, type Places, removePlace } from './body.ts';
+import { holders, makePlace, type Place, type Places, removePlace } from './body.ts';
 import type { Cgroup } from './cgroup.ts';
 import { type PageServer, type Restorer, startPageServer, startRestorer } from './criu.ts';
 import { passportName } from './dumps.ts';
 import { closeEnds, closeSides, type Ends, namesOf, type Sides, startHolder } from './holder.ts';
 import { unpackImages } from './images.ts';
+import type { Body } from './job-record.ts';
 import { readPassport, writeRecord } from './job-record.ts';
 import { type Job, unreadName } from './running.ts';
 import { checkSameFiles } from './same-files.ts';
@@ -131,7 +133,7 @@ export class Arrival implements ArrivingJob {
       this.body = { spec, directory, cgroup, pid, holder, pipes: namesOf(ends), cpuTime };
       this.unread = unread;
       await writeFile(join(directory, unreadName), unread);
-      await writeRecord(this.body, 'arrived');
+      writeRecord(this.body, 'arrived');
     } finally {
       closeEnds(ends);
     }
@@ -140,7 +142,7 @@ export class Arrival implements ArrivingJob {
   async run(): Promise<Job> {
     const { body, sides } = this;
     if (body === undefined || sides === undefined) throw new FarmError('job.unrestorable', `job ${this.spec.id} is not here`, 'restore it first');
-    await writeRecord(body, 'running');
+    writeRecord(body, 'running');
     this.sides = undefined;
     const job = this.build(body, sides);
     job.noteCode();

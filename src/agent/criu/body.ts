@@ -1,11 +1,13 @@
 // The parts of a job on one node: a directory, a cgroup, a first process, and a process that holds its pipes.
 // They outlive the agent, and the next agent finds them again.
+
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { isJobId, type JobId } from '../../cluster/job-id.ts';
+import { unlessGone } from '../job/absence.ts';
 import type { RootOf } from '../job/types.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import { Cgroup } from './cgroup.ts';
@@ -29,27 +31,11 @@ export function mountSources({ isOwn }: Places, spec: JobSpec, root: string): re
   return spec.mounts.map((path) => (isOwn(spec, path) ? path : below + path));
 }
 
-/** The names of a job's pipes, as criu writes them. A job gets new pipes with each move. */
-export interface PipeNames {
-  readonly input: string;
-  readonly output: string;
-  readonly errors: string | undefined;
-  readonly status: string;
-}
-
-export interface Body {
-  readonly spec: JobSpec;
+/** The directory and the cgroup of one job. */
+export interface Place {
   readonly directory: string;
   readonly cgroup: Cgroup;
-  readonly pid: number;
-  readonly holder: number;
-  readonly pipes: PipeNames;
-  /** Processor time that the job has used on other nodes, in milliseconds. */
-  readonly cpuTime: number;
 }
-
-/** The directory and the cgroup of one job. */
-export type Place = Pick<Body, 'directory' | 'cgroup'>;
 
 /** Makes the directory and the cgroup for a job that is not here yet. Throws FarmError `job.id`, `job.exists`. */
 export async function makePlace(places: Places, id: JobId): Promise<Place> {
@@ -89,11 +75,7 @@ export async function removePlace(places: Places, id: JobId, holder: number | un
 
 /** Sends a signal to a process, which may have ended by itself. */
 export function endProcess(pid: number, signal: NodeJS.Signals = 'SIGKILL'): void {
-  try {
-    process.kill(pid, signal);
-  } catch (error) {
-    if (systemCode(error) !== 'ESRCH') throw error;
-  }
+  unlessGone(() => process.kill(pid, signal));
 }
 
 /** Name of the cgroup in which all holders are. */

@@ -1,11 +1,13 @@
 // Freezes, counts and kills the processes in a job's cgroup: Documentation/admin-guide/cgroup-v2.rst.
 // The cgroup is not inside of the agent's own, so that it outlives the agent. Its files are read synchronously, at a tenth of the cost: the kernel answers
 // without waiting for anybody.
-import { type FSWatcher, readFileSync, watch } from 'node:fs';
+
+import { watch } from 'node:fs';
 import { mkdir, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError, systemCode } from '../../base/errors.ts';
+import { ifGone, unlessGone } from '../job/absence.ts';
 import { equal, setPrecedence, setWeight } from '../machine/precedence.ts';
 import { parseCpuTime } from '../machine/proc.ts';
 import { type Share, shareOf } from '../machine/share.ts';
@@ -49,21 +51,16 @@ export class Cgroup {
 
   /** Returns the state of the cgroup. A cgroup that was removed has no processes. */
   events(): CgroupEvents {
-    return parseCgroupEvents(this.existing('cgroup.events'));
+    return parseCgroupEvents(this.read('cgroup.events'));
   }
 
-  /** Process ids of all processes in the cgroup, as this node's kernel counts. */
+  /** Returns the ids of all processes in the cgroup, as this node's kernel counts; none if the cgroup is gone. */
   pids(): readonly number[] {
     return parsePids(this.read('cgroup.procs'));
   }
 
-  /** The same; none if the cgroup is gone. */
-  pidsIfThere(): readonly number[] {
-    return parsePids(this.existing('cgroup.procs'));
-  }
-
   threads(): readonly number[] {
-    return parsePids(this.existing('cgroup.threads'));
+    return parsePids(this.read('cgroup.threads'));
   }
 
   /** Moves a process into this cgroup, unless it has ended. */
@@ -122,19 +119,19 @@ export class Cgroup {
   }
 
   private async release(): Promise<void> {
-    await this.writeIfThere('cgroup.freeze', '0');
+    await this.write('cgroup.freeze', '0').catch(ifGone);
   }
 
   /** Sets the nice value of the cgroup, and of the sessions that its processes are in, -20 to 19 (machine/precedence.ts). */
   precede(nice: number): void {
-    setPrecedence(this.pidsIfThere(), nice);
+    setPrecedence(this.pids(), nice);
     setWeight(this.path, nice);
   }
 
   /** Sends SIGKILL to all processes, frozen or not; settles when they are gone. */
   async kill(): Promise<void> {
     if (!this.events().populated) return;
-    await this.writeIfThere('cgroup.kill', '1');
+    await this.write('cgroup.kill', '1').catch(ifGone);
     await this.whenEmpty();
   }
 
@@ -167,22 +164,13 @@ export class Cgroup {
     }
   }
 
-  /** Reads a file of the cgroup; returns an empty text if the cgroup is gone. */
-  private existing(name: string): string {
-    try {
-      return this.read(name);
-    } catch (error) {
-      if (['ENOENT', 'ENODEV'].includes(systemCode(error) ?? '')) return '';
-      throw error;
-    }
-  }
-
   /** Waits until `test` holds, and returns the events. Returns undefined if `signal` ends the wait first. */
   private async until(test: (events: CgroupEvents) => boolean, signal?: AbortSignal): Promise<CgroupEvents | undefined> {
     let changed = (): void => {};
     const first = this.events();
     if (test(first)) return first;
-    const watcher = watchIfThere(join(this.path, 'cgroup.events'), () => changed());
+    // After an error of the watcher the regular looks find every change, only later.
+    const watcher = unlessGone(() => watch(join(this.path, 'cgroup.events'), () => changed()).on('error', () => {}));
     try {
       while (signal?.aborted !== true) {
         const change = new Promise<void>((resolve) => {
@@ -200,28 +188,12 @@ export class Cgroup {
     }
   }
 
+  /** Returns an empty text if the cgroup is gone, as that of a job that has just ended. */
   private read(name: string): string {
-    return readFileSync(join(this.path, name), 'latin1');
-  }
-
-  /** Does nothing if the cgroup is gone, as that of a job that has just ended. */
-  private async writeIfThere(name: string, value: string): Promise<void> {
-    await this.write(name, value).catch((error: unknown) => {
-      if (!['ENOENT', 'ENODEV'].includes(systemCode(error) ?? '')) throw error;
-    });
+    return textNow(join(this.path, name));
   }
 
   private async write(name: string, value: string): Promise<void> {
     await writeFile(join(this.path, name), value);
-  }
-}
-
-/** Returns undefined if the cgroup is gone. */
-function watchIfThere(path: string, changed: () => void): FSWatcher | undefined {
-  try {
-    return watch(path, changed).on('error', () => {}); // the regular looks find every change, only later
-  } catch (error) {
-    if (['ENOENT', 'ENODEV'].includes(systemCode(error) ?? '')) return undefined;
-    throw error;
   }
 }

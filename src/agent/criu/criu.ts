@@ -1,4 +1,5 @@
 // Runs criu(8) for jobs: dumps of a frozen cgroup, page servers, and restores into a frozen cgroup.
+
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
@@ -9,8 +10,9 @@ import { FarmError, sentence, systemCode } from '../../base/errors.ts';
 import type { TakePages } from '../job/types.ts';
 import { first, setWeight } from '../machine/precedence.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
-import { type Body, dumperOf, holders, mountSources, type PipeNames, type Places, systemPath } from './body.ts';
+import { dumperOf, holders, mountSources, type Places, systemPath } from './body.ts';
 import { criuError } from './criu-words.ts';
+import type { Body, PipeNames } from './job-record.ts';
 
 /** Largest deleted file that is carried with a job that has it open. Programs should keep more data in a file with a name. */
 const ghostLimit = '1G';

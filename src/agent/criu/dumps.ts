@@ -1,12 +1,12 @@
 // Makes the dumps of one job: rounds of pages while the job runs on, and a last or whole dump of the frozen job.
+
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Round, TakePages } from '../job/types.ts';
 import { equal, hurried } from '../machine/precedence.ts';
-import type { Body } from './body.ts';
 import { type Dumper, type DumpOptions, startDumper } from './criu.ts';
 import { parseDumpStatistics } from './criu-words.ts';
-import type { Passport } from './job-record.ts';
+import type { Body, Passport } from './job-record.ts';
 import { mendImages } from './mending.ts';
 import type { Sleeper } from './sleepers.ts';
 import { writtenSince } from './soft-dirty.ts';

@@ -1,4 +1,5 @@
 // Starts, freezes and restores jobs on this node with criu, and takes over the jobs of the previous agent.
+
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FarmError, sentence } from '../../base/errors.ts';
@@ -9,8 +10,9 @@ import { equal, first, last, setWeight, weighBelow } from '../machine/precedence
 import type { JobSpec } from '../messages/job-spec.ts';
 import type { Obstacle } from '../messages/jobs.ts';
 import { Arrival } from './arriving-job.ts';
-import { type Body, holders, makePlace, type Place, type Places, removePlace } from './body.ts';
+import { holders, makePlace, type Place, type Places, removePlace } from './body.ts';
 import { closeEnds, closeSides, type Ends, type Held, namesOf, type Sides, startHolder } from './holder.ts';
+import type { Body } from './job-record.ts';
 import { writeRecord } from './job-record.ts';
 import { freshBeginning, launch } from './launch.ts';
 import { lookAt } from './look.ts';
@@ -24,8 +26,6 @@ export interface JobEngineOptions {
   readonly rootOf: RootOf;
   /** Returns true if a job gets this mount of spec.mounts from this node instead of its home: the same files, and nearer. Default: never. */
   readonly isOwn?: (spec: JobSpec, mount: string) => boolean;
-  /** Returns true if every node sees the files below this mount of the home node: `/` or one of spec.mounts. Default: always, as with /mfs. */
-  readonly everywhere?: (mount: string) => boolean;
   /** Directory for jobs, on which a tmpfs is mounted. Default: /run/farm-agent/jobs. */
   readonly directory?: string;
   /** Cgroup for jobs. Default: /sys/fs/cgroup/farm-jobs. */
@@ -67,7 +67,7 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
     isOwn: options.isOwn ?? (() => false),
   };
   await prepare(places);
-  const look = (body: Body): Promise<readonly Obstacle[]> => lookAt(body, body.spec.home === options.self, options.everywhere ?? (() => true));
+  const look = (body: Body): Promise<readonly Obstacle[]> => lookAt(body, body.spec.home === options.self);
   const build = (body: Body, sides: Sides): Job => new Job(places, body, sides, look);
 
   const make: JobEngineService['make'] = async (spec, begin, recorded) => {
@@ -78,7 +78,7 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
       const { holder, ends, sides } = held;
       try {
         const body: Body = { spec, ...place, pid: await begin(place, ends), holder, pipes: namesOf(ends), cpuTime: 0 };
-        await writeRecord(body, 'running');
+        writeRecord(body, 'running');
         await recorded?.(place);
         return build(body, sides);
       } finally {

@@ -1,12 +1,14 @@
 // Starts the holder of a job, a process that makes the job's pipes and keeps the agent's side of them open when the agent ends.
 // The pipes are anonymous, because criu restores no FIFO and no socket that comes from outside of a job. Node.js cannot make such pipes, but it can open both
 // ends of another process' pipe: pipe(7), proc_pid_fd(5).
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, constants, openSync, readlinkSync } from 'node:fs';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { reopen } from '../streams/pipes.ts';
-import { type PipeNames, spawned, systemPath } from './body.ts';
+import { spawned, systemPath } from './body.ts';
+import type { PipeNames } from './job-record.ts';
 
 /**
  * Descriptor 3 writes the job's input, 4 and 5 read its output, and from 6 comes the exit status, which the holder writes into the directory that is its first

@@ -1,39 +1,49 @@
 // Writes and reads the record from which the next agent takes a job over, and the passport of a job's images.
-import { readFile, rename, rm, writeFile } from 'node:fs/promises';
+
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { systemCode } from '../../base/errors.ts';
-import { amount, fields, oneOf, perhaps, readJson, text, whole } from '../../base/fields.ts';
-import { type JobSpec, readSpec } from '../messages/job-spec.ts';
-import type { Body, PipeNames } from './body.ts';
+import { amount, text, whole } from '../../base/fields.ts';
+import { jsonIn, replaceFile } from '../job/kept-file.ts';
+import { readSpec } from '../messages/job-spec.ts';
+import type { Shaped } from '../messages/shapes.ts';
+import { inner, optional, shape, wholeIn, wordOf } from '../messages/shapes.ts';
+import type { Place } from './body.ts';
 
-const stages = ['running', 'frozen', 'given', 'arrived'] as const;
-/**
- * `running`: the job runs here, or has ended since. `frozen`: the job stands here, to move to another node. `given`: the same, and another node may run it.
- * `arrived`: the job stands here and has not run here yet.
- */
-export type Stage = (typeof stages)[number];
+const passport = {
+  /** The names of the job's pipes, as criu writes them. A job gets new pipes with each move. */
+  pipes: inner({ input: text, output: text, errors: optional(text), status: text }),
+  /** Processor time that the job has used on other nodes, in milliseconds. */
+  cpuTime: amount,
+};
 
-/** The facts from which the next agent takes a job over. */
-export interface JobRecord {
-  readonly stage: Stage;
-  readonly spec: JobSpec;
-  readonly pid: number;
-  readonly holder: number;
-  readonly pipes: PipeNames;
-  readonly cpuTime: number;
-  /** Node that may run the job; only in the stage `given`. */
-  readonly to?: number;
-}
+/** Reads the facts that go with the images of a job. */
+export const readPassport = shape(passport);
+export type Passport = Shaped<typeof passport>;
+export type PipeNames = Passport['pipes'];
+
+const readJobRecord = shape({
+  /**
+   * `running`: the job runs here, or has ended since. `frozen`: the job stands here, to move to another node. `given`: the same, and the node `to` may run it.
+   * `arrived`: the job stands here and has not run here yet.
+   */
+  stage: wordOf(['running', 'frozen', 'given', 'arrived']),
+  to: optional(whole),
+  spec: inner(readSpec),
+  /** Process ids of the job's first process, and of the holder of its pipes. */
+  pid: wholeIn(1),
+  holder: wholeIn(1),
+  ...passport,
+});
+export type JobRecord = ReturnType<typeof readJobRecord>;
+
+/** All that a job has on one node. It outlives the agent. */
+export type Body = Place & Omit<JobRecord, 'stage' | 'to'>;
 
 const recordName = 'job.json';
 
 /** Writes all of the record or nothing. */
-export async function writeRecord(body: Body, stage: Stage, to?: number): Promise<void> {
-  const { spec, pid, holder, pipes, cpuTime } = body;
-  const record: JobRecord = { stage, spec, pid, holder, pipes, cpuTime, ...(to === undefined ? {} : { to }) };
-  const path = join(body.directory, recordName);
-  await writeFile(`${path}.new`, JSON.stringify(record));
-  await rename(`${path}.new`, path);
+export function writeRecord({ directory, spec, pid, holder, pipes, cpuTime }: Body, stage: JobRecord['stage'], to?: number): void {
+  replaceFile(join(directory, recordName), JSON.stringify({ stage, spec, pid, holder, pipes, cpuTime, to } satisfies JobRecord));
 }
 
 /** Removes the record of a copy that must never run. */
@@ -42,36 +52,6 @@ export async function forgetRecord(directory: string): Promise<void> {
 }
 
 /** Returns undefined only if there is no record, because the job was not completely here. Throws system errors, and `WireError` `shape` for a damaged file. */
-export async function readRecord(directory: string): Promise<JobRecord | undefined> {
-  try {
-    return readJson(await readFile(join(directory, recordName), 'utf8'), readJobRecord);
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
-}
-
-function readJobRecord(value: unknown): JobRecord {
-  const from = fields(value, 'a record');
-  const to = perhaps(from, 'to', whole);
-  return {
-    ...{ stage: oneOf(from, 'stage', stages), spec: readSpec(from.get('spec')), pid: whole(from, 'pid', 1), holder: whole(from, 'holder', 1) },
-    ...readPassport(value),
-    ...(to === undefined ? {} : { to }),
-  };
-}
-
-/** Facts that go with the images of a job: the names of the pipes in the images, and the processor time that the job has used so far, in milliseconds. */
-export interface Passport {
-  readonly pipes: PipeNames;
-  readonly cpuTime: number;
-}
-
-export function readPassport(value: unknown): Passport {
-  const from = fields(value, 'a passport');
-  const pipes = fields(from.get('pipes'), 'pipes');
-  return {
-    pipes: { input: text(pipes, 'input'), output: text(pipes, 'output'), errors: perhaps(pipes, 'errors', text), status: text(pipes, 'status') },
-    cpuTime: amount(from, 'cpuTime'),
-  };
+export function readRecord(directory: string): JobRecord | undefined {
+  return jsonIn(join(directory, recordName), readJobRecord);
 }

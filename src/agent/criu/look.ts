@@ -1,42 +1,27 @@
 // Reads the facts in /proc from which obstacles.ts judges whether a job can move.
 // A process that ends meanwhile is left out. Files that the kernel answers by itself are read synchronously, at a tenth of the cost. `maps` is not: reading it
 // can wait for a process that itself waits for a server.
+
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { systemCode } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
+import { ifGone } from '../job/absence.ts';
 import type { Obstacle } from '../messages/jobs.ts';
-import type { Body } from './body.ts';
-import { type JobFacts, type OpenFile, obstaclesOf, type ProcessFacts, type SocketFacts, socketInode } from './obstacles.ts';
+import type { Body } from './job-record.ts';
+import { type OpenFile, obstaclesOf, type ProcessFacts, type SocketFacts, socketInode } from './obstacles.ts';
 import { parseProcessStat } from './processes.ts';
 import { parseInetSockets, parseInodes, parseUnixSockets } from './sockets.ts';
 
 /** Namespaces that are compared. A job shares `net` and `user` with its node. */
 const namespaceNames = ['cgroup', 'ipc', 'mnt', 'net', 'pid', 'time', 'user', 'uts'] as const;
 
-/** Returns the reasons for which a job cannot move. `everywhere`: returns true if every node sees the files of this mount of the home node. */
-export async function lookAt(body: Body, isAtHome: boolean, everywhere: (mount: string) => boolean): Promise<readonly Obstacle[]> {
+/** Returns the reasons for which a job cannot move. */
+export async function lookAt(body: Body, isAtHome: boolean): Promise<readonly Obstacle[]> {
   const pids = body.cgroup.pids().filter((pid) => pid !== body.pid);
-  const local = localMounts(await readFile(`/proc/${body.pid}/mountinfo`, 'utf8'), body.spec.mounts, everywhere);
-  const processes = (await Promise.all(pids.map((pid) => existing(processFacts(pid, isAtHome))))).filter((facts) => facts !== undefined);
-  const sockets = processes.some(({ files }) => files.some(({ path }) => socketInode(path) !== undefined));
-  const facts: JobFacts = {
-    processes,
-    sockets: sockets ? await socketsOf(body.pid) : new Map(),
-    localMounts: local,
-    namespaces: namespacesOf(body.pid),
-  };
-  return obstaclesOf(facts);
-}
-
-/** Returns the mounts of a job that come from its home and that other nodes do not see, by mount id: proc_pid_mountinfo(5). */
-export function localMounts(mountinfo: string, mounts: readonly string[], everywhere: (mount: string) => boolean): ReadonlyMap<number, string> {
-  const found = new Map<number, string>();
-  for (const line of mountinfo.split('\n')) {
-    const [id, , , , at] = line.split(' ');
-    if (at !== undefined && (at === '/' || mounts.includes(at)) && !everywhere(at)) found.set(Number(id), at);
-  }
-  return found;
+  const processes = (await Promise.all(pids.map((pid) => processFacts(pid, isAtHome).catch(ifEnded)))).filter((facts) => facts !== undefined);
+  const hasSockets = processes.some(({ files }) => files.some(({ path }) => socketInode(path) !== undefined));
+  return obstaclesOf({ processes, sockets: hasSockets ? await socketsOf(body.pid) : new Map(), namespaces: namespacesOf(body.pid) });
 }
 
 async function processFacts(pid: number, isAtHome: boolean): Promise<ProcessFacts> {
@@ -63,10 +48,8 @@ export function mappedFiles(maps: string): readonly string[] {
 function openFile(pid: number, fd: string, isAtHome: boolean): OpenFile | undefined {
   return ifThere(() => {
     const path = readlinkSync(`/proc/${pid}/fd/${fd}`);
-    const facts = path.startsWith('/') ? readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'utf8') : '';
-    const mount = /^mnt_id:\s+(\d+)$/m.exec(facts)?.[1];
     // A lock that was taken away from home is unseen there in any case, and must not keep the job from going back.
-    return { path, mount: mount === undefined ? undefined : Number(mount), isLocked: isAtHome && /^lock:/m.test(facts) };
+    return { path, isLocked: isAtHome && path.startsWith('/') && /^lock:/m.test(readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'utf8')) };
   });
 }
 
@@ -87,21 +70,18 @@ async function socketsOf(pid: number): Promise<ReadonlyMap<string, SocketFacts>>
 
 /** Returns an empty text if the kernel does not have the protocol. */
 async function table(pid: number, name: string): Promise<string> {
-  return (await existing(readFile(`/proc/${pid}/net/${name}`, 'utf8'))) ?? '';
-}
-
-async function existing<T>(reading: Promise<T>): Promise<T | undefined> {
-  return reading.catch(undefinedIfGone);
+  return (await readFile(`/proc/${pid}/net/${name}`, 'utf8').catch(ifEnded)) ?? '';
 }
 
 function ifThere<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch (error) {
-    return undefinedIfGone(error);
+    return ifEnded(error);
   }
 }
 
-function undefinedIfGone(error: unknown): undefined {
-  if (!['ENOENT', 'ESRCH', 'EINVAL'].includes(systemCode(error) ?? '')) throw error;
+/** Some files of a process that is ending say EINVAL. */
+function ifEnded(error: unknown): undefined {
+  return systemCode(error) === 'EINVAL' ? undefined : ifGone(error);
 }

@@ -15,7 +15,6 @@ export interface ProcessFacts {
   readonly lockLimit: number | undefined;
   /** Process id of the debugger; 0 if there is none. */
   readonly tracer: number;
-  /** Open files, each with its path and the id of its mount (`mnt_id` in fdinfo). */
   readonly files: readonly OpenFile[];
   /** Paths of the files that are mapped into memory. */
   readonly maps: readonly string[];
@@ -25,7 +24,6 @@ export interface ProcessFacts {
 
 export interface OpenFile {
   readonly path: string;
-  readonly mount: number | undefined;
   /** True if the process has a lock on the file that other programs of its home can see. */
   readonly isLocked?: boolean;
 }
@@ -42,8 +40,6 @@ export interface JobFacts {
   readonly processes: readonly ProcessFacts[];
   /** All sockets of the network namespace, by inode. */
   readonly sockets: ReadonlyMap<string, SocketFacts>;
-  /** Paths of the job's mounts that other nodes do not see, by mount id. */
-  readonly localMounts: ReadonlyMap<number, string>;
   /** Names of the namespaces of the job's first process. */
   readonly namespaces: readonly string[];
 }
@@ -94,7 +90,7 @@ function ofProcess(process: ProcessFacts, namespaces: readonly string[]): readon
   return found;
 }
 
-function ofFile(process: ProcessFacts, { path, mount, isLocked }: OpenFile, job: JobFacts, inside: ReadonlySet<string>): readonly Obstacle[] {
+function ofFile(process: ProcessFacts, { path, isLocked }: OpenFile, job: JobFacts, inside: ReadonlySet<string>): readonly Obstacle[] {
   const inode = socketInode(path);
   if (inode !== undefined) return ofSocket(process, job.sockets.get(inode), inside);
   const object = /^anon_inode:\[?([^\]]+)\]?$/.exec(path)?.[1];
@@ -111,15 +107,6 @@ function ofFile(process: ProcessFacts, { path, mount, isLocked }: OpenFile, job:
     const message = `${who(process)} holds a lock on ${path}, which other programs would not see any more`;
     return [{ code: lockObstacle, message, remedy: 'it moves when it has let the lock go; take the lock outside of the job: flock FILE mosrun PROGRAM' }];
   }
-  const local = mount === undefined ? undefined : job.localMounts.get(mount);
-  if (local !== undefined)
-    return [
-      {
-        code: 'local-file',
-        message: `${who(process)} has ${path} open, which only this node sees (${local})`,
-        remedy: 'keep the file on the shared root or in a shared path, or mount /mfs',
-      },
-    ];
   return [];
 }
 

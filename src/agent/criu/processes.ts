@@ -1,6 +1,7 @@
 // Reads a job's processes in /proc, and finds those that get a signal: proc_pid_stat(5), proc_pid_status(5).
+
 import { readFileSync } from 'node:fs';
-import { systemCode } from '../../base/errors.ts';
+import { unlessGone } from '../job/absence.ts';
 
 export interface ProcessStat {
   readonly pid: number;
@@ -46,6 +47,12 @@ export function parseProcessStat(text: string): ProcessStat {
 export function statOf(pid: number | 'self'): ProcessStat | undefined {
   const text = textNow(`/proc/${pid}/stat`);
   return text === '' ? undefined : parseProcessStat(text);
+}
+
+/** Returns what the kernel says of a process and of all processes below it. */
+export function treeStats(pid: number): readonly ProcessStat[] {
+  const children = textNow(`/proc/${pid}/task/${pid}/children`).match(/\d+/g) ?? [];
+  return [statOf(pid) ?? [], ...children.map(Number).map(treeStats)].flat();
 }
 
 /** Returns true if the process is in the foreground of its terminal. */
@@ -109,10 +116,5 @@ function oldest(processes: readonly ProcessStat[]): ProcessStat | undefined {
  * cost: unlike maps or cmdline, these files do not wait for anybody.
  */
 export function textNow(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    if (['ENOENT', 'ESRCH'].includes(systemCode(error) ?? '')) return '';
-    throw error;
-  }
+  return unlessGone(() => readFileSync(path, 'utf8')) ?? '';
 }

@@ -1,10 +1,12 @@
 // A job that runs on this node: its streams, its signals, its end, and its departure to another node.
+
 import { writeFileSync } from 'node:fs';
 import { readFile, readlink, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
-import { FarmError, systemCode } from '../../base/errors.ts';
+import { FarmError } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
+import { ifGone } from '../job/absence.ts';
 import { type JobNotes, jobNotes } from '../job/notes.ts';
 import type { FrozenJob, Round, RunningJob, TakePages, Usage } from '../job/types.ts';
 import { equal, last } from '../machine/precedence.ts';
@@ -12,13 +14,14 @@ import type { Window } from '../messages/job-spec.ts';
 import type { Obstacle } from '../messages/jobs.ts';
 import type { Ended } from '../messages/streams.ts';
 import { InputPipe, lyingIn, OutputPipe } from '../streams/pipes.ts';
-import { type Body, endProcess, type Places, removePlace } from './body.ts';
+import { endProcess, type Places, removePlace } from './body.ts';
 import { Dumps } from './dumps.ts';
 import type { Sides } from './holder.ts';
 import { instructionsOf } from './instructions.ts';
 import { imagesIn, lineOf } from './job-directory.ts';
+import type { Body } from './job-record.ts';
 import { writeRecord } from './job-record.ts';
-import { codeOf, type ProcessStat, parseMemory, parseProcessStat, recipients, textNow } from './processes.ts';
+import { codeOf, type ProcessStat, parseMemory, recipients, statOf, textNow } from './processes.ts';
 import { letSleepOn, type Sleeper, sleepersOf, wouldBeWoken } from './sleepers.ts';
 import { leadsSession } from './terminal.ts';
 
@@ -105,7 +108,7 @@ export class Job implements RunningJob {
 
   hasNewCode(): boolean {
     return this.body.cgroup
-      .pidsIfThere()
+      .pids()
       .map(codeOf)
       .some((code) => code !== undefined && !this.restoredCode.has(code));
   }
@@ -150,7 +153,7 @@ export class Job implements RunningJob {
       this.errors?.drain();
       unread = Buffer.concat([await this.input.take(), ...(await this.unreadAfterEnd())]);
       await writeFile(join(this.body.directory, unreadName), unread);
-      await writeRecord(this.body, 'frozen');
+      writeRecord(this.body, 'frozen');
       return this.frozen(await save(), unread);
     } catch (error) {
       await this.unfreeze(unread);
@@ -162,14 +165,14 @@ export class Job implements RunningJob {
   private async unreadAfterEnd(): Promise<readonly Buffer[]> {
     if (!this.input.isOver) return [];
     for (const pid of [this.pid, ...this.body.cgroup.pids()]) {
-      const name = await readlink(`/proc/${pid}/fd/0`).catch(closed);
+      const name = await readlink(`/proc/${pid}/fd/0`).catch(ifGone); // a process that has closed its input has nothing unread
       if (name === this.body.pipes.input) return [lyingIn(pid, 0)];
     }
     return [];
   }
 
   private frozen(images: Images, unread: Buffer): FrozenJob {
-    return { ...images, unread, give: (node) => writeRecord(this.body, 'given', node), thaw: () => this.unfreeze(unread), discard: () => this.leave() };
+    return { ...images, unread, give: async (node) => writeRecord(this.body, 'given', node), thaw: () => this.unfreeze(unread), discard: () => this.leave() };
   }
 
   /** Takes over a job that the previous agent had frozen. The images are lost with the move for which they were made. */
@@ -184,7 +187,7 @@ export class Job implements RunningJob {
   async ensureRunning(): Promise<void> {
     await this.dumps.forgetRounds();
     const left = join(this.body.directory, leftName);
-    this.input.release(await readFile(left).catch(absent));
+    this.input.release((await readFile(left).catch(ifGone)) ?? Buffer.alloc(0));
     await rm(left, { force: true });
     await this.body.cgroup.thaw();
   }
@@ -193,7 +196,7 @@ export class Job implements RunningJob {
   private async unfreeze(unread: Buffer): Promise<void> {
     if (this.away) return;
     this.input.release(unread);
-    await writeRecord(this.body, 'running');
+    writeRecord(this.body, 'running');
     await letSleepOn(this.sleepers).finally(() => this.body.cgroup.thaw());
     await this.dumps.forgetRounds();
   }
@@ -226,8 +229,7 @@ export class Job implements RunningJob {
   }
 
   private processes(): readonly ProcessStat[] {
-    const texts = this.body.cgroup.pids().map((pid) => textNow(`/proc/${pid}/stat`));
-    return texts.filter((text) => text !== '').map(parseProcessStat);
+    return this.body.cgroup.pids().flatMap((pid) => statOf(pid) ?? []);
   }
 
   /** Returns undefined if the job has moved to another node, or this agent has ended. */
@@ -241,15 +243,4 @@ export class Job implements RunningJob {
     await this.remove();
     return { status: Number(status), cpuTime };
   }
-}
-
-function absent(error: unknown): Buffer {
-  if (systemCode(error) === 'ENOENT') return Buffer.alloc(0);
-  throw error;
-}
-
-/** A process that has closed its input, or has ended, has nothing unread. */
-function closed(error: unknown): string {
-  if (['ENOENT', 'ESRCH'].includes(systemCode(error) ?? '')) return 'closed';
-  throw error;
 }

@@ -1,16 +1,19 @@
 // Takes over the jobs that the previous agent of this node left behind.
 // The jobs run on without an agent, and so do the holders of their pipes.
+
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { sentence, systemCode } from '../../base/errors.ts';
+import { sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { isJobId, type JobId } from '../../cluster/job-id.ts';
+import { ifGone } from '../job/absence.ts';
 import type { ArrivingJob, FrozenJob, RunningJob } from '../job/types.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import { Arrival } from './arriving-job.ts';
-import { type Body, cgroupOf, dumperOf, endProcess, holders, type Places, removePlace } from './body.ts';
+import { cgroupOf, dumperOf, endProcess, holders, type Places, removePlace } from './body.ts';
 import { Cgroup } from './cgroup.ts';
 import { type Sides, sidesOfHolder } from './holder.ts';
+import type { Body } from './job-record.ts';
 import { type JobRecord, readRecord } from './job-record.ts';
 import type { Job } from './running.ts';
 
@@ -46,7 +49,7 @@ async function takeOverJob(id: JobId, places: Places, run: Run, log: Log): Promi
   let record: JobRecord | undefined;
   let isWhole: boolean;
   try {
-    record = await readRecord(directory);
+    record = readRecord(directory);
     isWhole = record !== undefined && (await holds(record.holder, directory));
   } catch (error) {
     // Only a missing record shows that there is no job: after any other error the job may run.
@@ -101,11 +104,6 @@ async function endHolders({ cgroups }: Places, directory: string): Promise<void>
 
 /** Returns true if the process is still the holder of the job in `directory`: its process id may belong to another process by now. */
 async function holds(holder: number, directory: string): Promise<boolean> {
-  try {
-    const words = (await readFile(`/proc/${holder}/environ`, 'utf8')).split('\0');
-    return words.includes(`FARM_JOB=${directory}`);
-  } catch (error) {
-    if (['ENOENT', 'ESRCH'].includes(systemCode(error) ?? '')) return false;
-    throw error;
-  }
+  const variables = await readFile(`/proc/${holder}/environ`, 'utf8').catch(ifGone);
+  return variables?.split('\0').includes(`FARM_JOB=${directory}`) === true;
 }

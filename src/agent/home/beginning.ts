@@ -1,45 +1,65 @@
-// Starts a new job on a node that its user named or that the cluster's rules choose, trying one after the other.
+// Gets the job of a new mosrun to run: on a node that its user named or that the cluster's rules choose, or from a checkpoint.
+
 import { FarmError } from '../../base/errors.ts';
-import { ask, type Link } from '../link/link.ts';
+import type { JobId } from '../../cluster/job-id.ts';
+import type { Hosting } from '../job/hosting.ts';
+import type { ThisNode } from '../job/this-node.ts';
+import { ask } from '../link/link.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import { startCall } from '../messages/jobs.ts';
 import type { Wishes } from '../messages/luggage.ts';
-import type { Run } from './mosrun-options.ts';
+import type { Caller } from './caller.ts';
+import type { HomeTable } from './home-table.ts';
+import type { MapNodes, Run } from './mosrun-options.ts';
+import { parseMosrun } from './mosrun-options.ts';
+import type { HomeFacts } from './specification.ts';
+import { specOf } from './specification.ts';
 
-export interface BeginningOptions {
-  readonly self: number;
-  readonly link: Pick<Link, 'call'>;
-  /** Returns the node where this job would do best, for mosrun -b. Default: this node. */
-  readonly place?: (spec: JobSpec, options: Wishes) => Promise<number>;
-  readonly startHere: (spec: JobSpec, chosen: Wishes) => Promise<void>;
-  /** Called before each attempt to start the job on a node. */
-  readonly tried: (node: number) => void;
+/** The mosrun that is to wait for a job. */
+export interface Fresh extends Pick<JobSpec, 'id' | 'streams' | 'window'> {
+  readonly caller: Caller;
 }
 
-/** Starts the job. Throws the `FarmError` of the last node that was tried. */
-export async function beginSomewhere(spec: JobSpec, run: Run, options: BeginningOptions): Promise<void> {
-  const { self, link, startHere, tried } = options;
-  const nodes = await candidates(run, spec, options);
-  for (const [index, node] of nodes.entries()) {
-    tried(node);
+export interface BeginningOptions {
+  readonly table: HomeTable;
+  /** Returns what this node adds to the description of each job. */
+  readonly facts: () => Promise<HomeFacts>;
+  /** The nodes that mosrun takes by name. */
+  readonly nodes: MapNodes;
+  /** Returns the node where this job would do best, for mosrun -b. */
+  readonly place: (spec: JobSpec, wishes: Wishes) => number | Promise<number>;
+  /** Starts the job on this node, where its arguments may be longer than the link carries. */
+  readonly startHere: Hosting['start'];
+  /** Restores the job `old` under a new id, for mosrun -R. `enter` is called before the job runs. Throws `FarmError`. */
+  readonly restore: (old: JobId, fresh: Fresh, enter: (spec: JobSpec, wishes: Wishes) => void) => Promise<void>;
+}
+
+/** Tries one node after the other, until `isOver` says that this agent ends. Throws the `FarmError` of the last node. */
+export async function beginJob({ self, link }: ThisNode, fresh: Fresh, options: BeginningOptions, isOver: () => boolean): Promise<void> {
+  const { table } = options;
+  const { caller } = fresh;
+  if (caller.fault !== undefined) throw caller.fault;
+  const run = parseMosrun(caller.name, caller.args, options.nodes);
+  if (run.restore !== undefined) return await options.restore(run.restore, fresh, (spec, wishes) => table.enter(spec, wishes, self, 'kept'));
+  const spec = specOf(fresh, run, await options.facts());
+  const nodes = run.place.kind === 'best' ? [...new Set([await options.place(spec, run.options), self])] : namedNodes(run, self);
+  const hint = run.place.kind === 'one' && !run.force ? 'mosrun -F goes on anywhere' : undefined;
+  for (const node of nodes) {
+    if (isOver()) throw new FarmError('job.fault', 'this agent ends, and the next one begins it');
+    table.enter(spec, run.options, node);
     try {
-      if (node === self) await startHere(spec, run.options);
-      else await ask(link, node, startCall, { spec, options: run.options });
-      return;
+      return await (node === self ? options.startHere(spec, run.options) : ask(link, node, startCall, { spec, options: run.options }));
     } catch (error) {
       if (!(error instanceof FarmError)) throw error;
       // After `link.cut` the job may run on that node: another attempt might start it twice.
-      if (index < nodes.length - 1 && error.code !== 'link.cut') continue;
-      const elsewhere = run.place.kind === 'one' && !run.force;
-      throw new FarmError(error.code, error.message, elsewhere ? 'mosrun -F goes on anywhere' : error.hint, error);
+      if (node !== nodes.at(-1) && error.code !== 'link.cut') continue;
+      throw new FarmError(error.code, error.message, hint ?? error.hint, error);
     }
   }
 }
 
 /** Returns the nodes to try, in their order. */
-async function candidates({ place, force, options: chosen }: Run, spec: JobSpec, options: BeginningOptions): Promise<readonly number[]> {
-  const { self } = options;
-  if (place.kind === 'best') return [...new Set([(await options.place?.(spec, chosen)) ?? self, self])];
+function namedNodes({ place, force }: Run, self: number): readonly number[] {
   if (place.kind !== 'one') return [self];
   const order = place.nodes.map((node) => ({ node, by: Math.random() })).sort((one, other) => one.by - other.by);
   const nodes = order.map(({ node }) => node);

@@ -1,5 +1,6 @@
 // Watches the directory in which each mosrun process, called a deputy, makes one of its own, named by its pid.
 // The file `agent` there tells mosrun which agent takes the deputies.
+
 import { randomUUID } from 'node:crypto';
 import {
   chmodSync,
@@ -15,23 +16,15 @@ import {
   rmSync,
   unlinkSync,
   watch,
-  writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { sentence, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { statOf } from '../criu/processes.ts';
+import { replaceFile } from '../job/kept-file.ts';
 
 /** Pause between two looks at all deputies, in milliseconds: inotify does not tell everything about them. */
 const lookInterval = 1000;
-
-export interface DeputiesDirectoryOptions {
-  /** Called with the name of a deputy's directory, which may be a new one. */
-  readonly found: (name: string) => void;
-  /** Called once a second. */
-  readonly look: () => void;
-  readonly log: Log;
-}
 
 /** Makes the directory. Throws system errors where that fails. */
 export function makeDeputiesDirectory(directory: string): void {
@@ -63,8 +56,11 @@ export function removeEntry(path: string): void {
   }
 }
 
-/** Calls `found` at once for all deputies that are there, and later for new ones. Returns a function that ends the watching. */
-export function watchDeputies(directory: string, { found, look, log }: DeputiesDirectoryOptions): () => void {
+/**
+ * Calls `found` with the name of each deputy's directory: at once, when one is made, and each second, when `look` is called, too. Returns a function that ends
+ * the watching.
+ */
+export function watchDeputies(directory: string, log: Log, found: (name: string) => void, look = (): void => {}): () => void {
   const watcher = watch(directory, (_event, name) => {
     if (name !== null && isPid(name)) found(name);
   });
@@ -80,8 +76,7 @@ export function watchDeputies(directory: string, { found, look, log }: DeputiesD
   };
   const looks = setInterval(lookAtAll, lookInterval);
   const agentFile = join(directory, 'agent');
-  writeFileSync(`${agentFile}.new`, `${process.pid} ${statOf('self')?.start}\n`, { mode: 0o644 });
-  renameSync(`${agentFile}.new`, agentFile);
+  replaceFile(agentFile, `${process.pid} ${statOf('self')?.start}\n`, 0o644);
   lookAtAll();
   return () => {
     watcher.close();

@@ -1,6 +1,6 @@
 // Opens the FIFOs between the agent and a deputy, fifo(7), and refuses files that are no FIFO of its user.
 // They lie in a directory of that user, who may put anything there.
-import { closeSync, constants, fstatSync, openSync } from 'node:fs';
+import { closeSync, constants, fstatSync, lstatSync, openSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Writable } from 'node:stream';
@@ -18,17 +18,6 @@ const unreadMax = 1024 * 1024;
 export function isShortage(error: unknown): boolean {
   const code = systemCode(error) ?? (error instanceof Error ? systemCode(error.cause) : undefined);
   return ['EMFILE', 'ENFILE', 'ENOMEM', 'EIO'].includes(code ?? '');
-}
-
-export interface DeputyFiles {
-  /** Lines from the deputy. The stream ends with the deputy once `settle` was called. */
-  readonly control: Socket;
-  /** Called once the deputy has opened all FIFOs: from now on its end is noticed, and its standard input is read. */
-  settle(): DeputyPipes;
-  /** Sends out all that was written, then the status, and closes all FIFOs. */
-  finish(status: number): void;
-  /** Closes all FIFOs without a status. Returns the input that the deputy has written and nobody has read; before `settle` such input stays in the FIFO. */
-  close(): Buffer;
 }
 
 /**
@@ -62,7 +51,7 @@ export async function drainedByDeputy(directory: string, isOver: () => boolean):
 }
 
 /** Opens the FIFOs without waiting for the deputy: this agent stands in for the deputy's ends until `settle`. Throws `FarmError` `job.files`. */
-export function openDeputyFiles(directory: string, uid: number): DeputyFiles {
+export function openDeputyFiles(directory: string, uid: number) {
   const held: number[] = [];
   const open = (name: string, side: number): number => {
     const fd = openSync(join(directory, name), side | O_NONBLOCK | O_NOFOLLOW);
@@ -77,7 +66,7 @@ export function openDeputyFiles(directory: string, uid: number): DeputyFiles {
   };
   let fds: { readonly control: number; readonly input: number; readonly output: number; readonly errors: number | undefined; readonly result: number };
   try {
-    const errors = hasErrors(directory) ? openBoth('err', O_WRONLY) : undefined;
+    const errors = lstatSync(join(directory, 'err'), { throwIfNoEntry: false }) ? openBoth('err', O_WRONLY) : undefined;
     fds = { control: openBoth('ctl', O_RDONLY), input: open('in', O_RDONLY), output: openBoth('out', O_WRONLY), result: openBoth('ret', O_WRONLY), errors };
   } catch (error) {
     for (const fd of held) closeSync(fd);
@@ -93,19 +82,23 @@ export function openDeputyFiles(directory: string, uid: number): DeputyFiles {
   const errors = errorsFd === undefined ? undefined : writer(errorsFd);
   const result = writer(resultFd);
   let input: Socket | undefined;
-  const settle = () => {
+  /** Called once the deputy has opened all FIFOs: from now on its end is noticed, and its standard input is read. */
+  const settle = (): DeputyPipes => {
     for (const fd of standIns.splice(0)) closeSync(fd);
     input ??= new Socket({ fd: inputFd, readable: true, writable: false });
     return { input, output, errors };
   };
   return {
+    /** Lines from the deputy. The stream ends with the deputy once `settle` was called. */
     control,
     settle,
-    finish(status) {
+    /** Sends out all that was written, then the status, and closes all FIFOs. */
+    finish(status: number): void {
       settle().input.destroy();
       void Promise.all([ended(output), errors === undefined ? undefined : ended(errors)]).then(() => result.end(`${status}\n`));
     },
-    close() {
+    /** Closes all FIFOs without a status. Returns the input that the deputy has written and nobody has read; before `settle` such input stays in the FIFO. */
+    close(): Buffer {
       const isSettled = input !== undefined;
       const from = settle().input;
       const unread = from.destroyed || !isSettled ? Buffer.alloc(0) : drainPipe(inputFd, unreadMax);
@@ -114,16 +107,6 @@ export function openDeputyFiles(directory: string, uid: number): DeputyFiles {
       return unread;
     },
   };
-}
-
-function hasErrors(directory: string): boolean {
-  try {
-    closeSync(openSync(join(directory, 'err'), O_RDONLY | O_NONBLOCK | O_NOFOLLOW));
-    return true;
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return false;
-    throw error;
-  }
 }
 
 function ended(stream: Writable): Promise<void> {

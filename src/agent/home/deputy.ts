@@ -1,8 +1,10 @@
 // Talks with one deputy, the process of a mosrun: reads its reports, and tells it how its job ended.
 // A deputy outlives agents.
+
 import { readFile, readlink } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
-import { type FarmError, sentence, systemCode } from '../../base/errors.ts';
+import { type FarmError, sentence } from '../../base/errors.ts';
+import { endProcess } from '../criu/body.ts';
 import { isInFront, statOf } from '../criu/processes.ts';
 import type { HomeStreamsState } from '../job/kept-streams.ts';
 import type { StreamKind, Window } from '../messages/job-spec.ts';
@@ -18,7 +20,7 @@ const passed = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2', 
 const lineMax = 80;
 
 export interface DeputyEvents {
-  readonly ready: (caller: Caller, streams: StreamKind, window: Window | undefined) => void;
+  readonly ready: (streams: StreamKind, window: Window | undefined) => void;
   /** Called when the job was stopped or continued, by a signal of its user or by a key that he typed. */
   readonly stopped: (isStopped: boolean) => void;
   /** Called when the job has ended, and the deputy knows how. */
@@ -28,19 +30,10 @@ export interface DeputyEvents {
   readonly fault: (why: string) => void;
 }
 
-export interface Deputy {
-  readonly caller: Caller;
-  readonly streams: HomeStreams | undefined;
-  /** Ends the deputy with this status. The message of `error` goes to its standard error. */
-  end(status: number, error?: FarmError): void;
-  /** Checks if the deputy lives, and if it has come to the foreground. */
-  look(): void;
-  /** Leaves the deputy to the next agent. Returns the state of the streams for that agent, or undefined if nothing has been read from the deputy. */
-  leave(): Promise<HomeStreamsState | undefined>;
-}
+export type Deputy = ReturnType<typeof openDeputy>;
 
 /** Throws `FarmError` `job.files`. */
-export function openDeputy(directory: string, caller: Caller, events: DeputyEvents): Deputy {
+export function openDeputy(directory: string, caller: Caller, events: DeputyEvents) {
   const { pid } = caller;
   const files = openDeputyFiles(directory, caller.uid);
   let streams: HomeStreams | undefined;
@@ -99,7 +92,7 @@ export function openDeputy(directory: string, caller: Caller, events: DeputyEven
       },
       onFault: events.fault,
     });
-    events.ready(caller, kind, windowOf(size));
+    events.ready(kind, windowOf(size));
   }
 
   function finish(status: number): void {
@@ -128,20 +121,18 @@ export function openDeputy(directory: string, caller: Caller, events: DeputyEven
 
   /** Sends a signal to the process, unless its pid belongs to another process by now. */
   function tell(signal: NodeJS.Signals): void {
-    if (statOf(pid)?.start !== caller.start) return;
-    try {
-      process.kill(pid, signal);
-    } catch (error) {
-      if (systemCode(error) !== 'ESRCH') throw error;
-    }
+    if (statOf(pid)?.start === caller.start) endProcess(pid, signal);
   }
 
   return {
-    caller,
-    get streams() {
+    get isGone(): boolean {
+      return isGone;
+    },
+    get streams(): HomeStreams | undefined {
       return streams;
     },
-    end(status, error) {
+    /** Ends the deputy with this status. The message of `error` goes to its standard error. */
+    end(status: number, error?: FarmError): void {
       if (isOver) return;
       const pipes = files.settle();
       const stream = pipes.errors ?? pipes.output;
@@ -149,7 +140,8 @@ export function openDeputy(directory: string, caller: Caller, events: DeputyEven
       if (error !== undefined && !stream.destroyed) stream.write(`${caller.name}: ${sentence(error)}\n${error.hint === undefined ? '' : `  ${error.hint}\n`}`);
       finish(status);
     },
-    look() {
+    /** Checks if the deputy lives, and if it has come to the foreground. */
+    look(): void {
       const stat = statOf(pid);
       if (stat?.start !== caller.start) {
         // The FIFOs of a deputy that was never ready do not end with it.
@@ -162,16 +154,14 @@ export function openDeputy(directory: string, caller: Caller, events: DeputyEven
       waitsForFront = false;
       tell('SIGCONT');
     },
-    async leave() {
+    /** Leaves the deputy to the next agent. Returns the state of the streams for that agent, or undefined if nothing has been read from the deputy. */
+    async leave(): Promise<HomeStreamsState | undefined> {
       const left = isOver ? undefined : await streams?.leave(close);
       close();
       return left;
     },
   };
 }
-
-/** Exit status of a deputy whose job was lost with its node: as after SIGKILL. */
-export const lostStatus: number = 128 + 9;
 
 function windowOf([rows = '', columns = '']: readonly string[]): Window | undefined {
   const isSize = (text: string) => /^[1-9]\d{0,3}$/.test(text);

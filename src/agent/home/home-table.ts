@@ -1,123 +1,142 @@
-// The table of jobs whose home is this node: what each job is, where it runs, and what its user wishes for it.
-// The table is also kept in files, for the next agent.
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+// The one record that a home keeps of each of its jobs: what the job is, where it runs, what its user wishes for it, and what was last heard of it.
+// The lasting part of each record is also kept in a file, for the next agent.
+
+import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, sentence } from '../../base/errors.ts';
-import { fields, perhaps, readJson, text, whole } from '../../base/fields.ts';
-import { isJobId, type JobId } from '../../cluster/job-id.ts';
-import { type JobState, type Made, readJobState, readMade } from '../../cluster/server-messages/jobs.ts';
-import { keepFor, takeKept } from '../job/kept-file.ts';
-import { type HomeStreamsState, readHomeStreams } from '../job/kept-streams.ts';
-import { type JobSpec, readSpec } from '../messages/job-spec.ts';
-import { readWishes, type Wishes } from '../messages/luggage.ts';
+import { fields, readJson, text, whole } from '../../base/fields.ts';
+import type { JobId } from '../../cluster/job-id.ts';
+import { isJobId } from '../../cluster/job-id.ts';
+import type { Made } from '../../cluster/server-messages/jobs.ts';
+import { readJobState, readMade } from '../../cluster/server-messages/jobs.ts';
+import { keepFor, replaceFile, takeKept } from '../job/kept-file.ts';
+import type { HomeStreamsState } from '../job/kept-streams.ts';
+import { readHomeStreams } from '../job/kept-streams.ts';
+import type { ThisNode } from '../job/this-node.ts';
+import type { JobSpec } from '../messages/job-spec.ts';
+import { readSpec } from '../messages/job-spec.ts';
+import type { JobNews } from '../messages/jobs.ts';
+import type { Wishes } from '../messages/luggage.ts';
+import { readWishes } from '../messages/luggage.ts';
+import type { FieldReader } from '../messages/shapes.ts';
+import { inner, optional, shape, wholeIn } from '../messages/shapes.ts';
+import type { MoveRequest } from './requests.ts';
 import { isOfSameProcess } from './specification.ts';
 
-export interface HomeJob {
-  readonly spec: JobSpec;
-  readonly options: Wishes;
+const checkpoint: FieldReader<Made | 'kept'> = (from, name) => (from.get(name) === 'kept' ? 'kept' : readMade(from.get(name)));
+
+const readLasting = shape({
+  spec: inner(readSpec),
+  options: inner(readWishes),
   /** Id of the node where the job runs, or is being started. */
-  readonly node: number;
+  node: wholeIn(1),
   /** Number of times that the job has changed nodes. */
-  readonly moves: number;
-  readonly state: JobState;
-  /** Time when the job began, in milliseconds since the epoch; `since`: when it came to its node. */
-  readonly began: number;
-  readonly since: number;
+  moves: whole,
+  state: readJobState,
+  /** Time when the job began, and when it came to its node, in milliseconds since the epoch. */
+  began: whole,
+  since: whole,
   /** The last checkpoint that was made. `kept`: there are some, or may be. Absent: there is none. */
-  readonly checkpoint?: Made | 'kept';
+  checkpoint: optional(checkpoint),
+});
+type Lasting = ReturnType<typeof readLasting>;
+
+/** The record is changed in place: its lasting part by the table, and the rest by anybody. */
+export interface HomeJob extends Lasting {
+  /** The last news from the job's node. */
+  news?: JobNews;
+  /** Time of the last sign that the job is at its node, by `ThisNode.now`. */
+  heardAt: number;
+  /** Time at which its node was last asked for the silent job, and whether that node had nothing of the job. */
+  asked?: { readonly at: number; isMissing?: boolean } | undefined;
+  /** The user's last request for a move. */
+  request?: MoveRequest;
+  /** True while the job is called home: the first call may have been lost, and the job may have moved meanwhile. */
+  isRecalled?: boolean;
 }
 
 /**
- * The end of a job. It stays known until the job's deputy has ended, too: a deputy that had not heard of it when its agent ended asks the next agent, which
- * would otherwise start the program again.
+ * Reads the end of a job, with the reason that its user is told. The end stays known until the job's deputy has ended, too: a deputy that had not heard of it
+ * when its agent ended asks the next agent, which would otherwise start the program again.
  */
-export interface Last {
-  readonly status: number;
-  /** The reason that the job's user is told. */
-  readonly why?: string;
-}
+const readLast = shape({ status: wholeIn(0, 255), why: optional(text) });
+export type Last = ReturnType<typeof readLast>;
 
-export interface HomeTable {
-  readonly jobs: ReadonlyMap<JobId, HomeJob>;
-  put(job: HomeJob): void;
-  /** Changes the entry of a job. Throws `FarmError` `job.unknown`. */
-  change(id: JobId, change: Partial<Omit<HomeJob, 'spec'>>): HomeJob;
-  /** Removes a job. `last` is its end, for a deputy that is still there. */
-  remove(id: JobId, last?: Last): void;
-  /** Returns the end of the job that this mosrun process started, whatever number its home had then. */
-  last(id: JobId): Last | undefined;
-  /** Returns the ids of all that the table or its files have: jobs, those that have ended, and those that had not begun when the previous agent ended. */
-  known(): ReadonlySet<JobId>;
-  /** Keeps the state of a job's streams for the next agent. Throws system errors. */
-  leave(id: JobId, streams: HomeStreamsState): void;
-  /** Returns the state of the streams that the previous agent has left, once. */
-  left(id: JobId): HomeStreamsState | undefined;
-  onChange(listener: () => void): void;
-}
+export type HomeTable = ReturnType<typeof openHomeTable>;
 
 /** Opens the table that the previous agent has left, to go on with it. `directory`: on a tmpfs, root's. */
-export function openHomeTable(directory: string): HomeTable {
+export function openHomeTable({ now, log }: Pick<ThisNode, 'now' | 'log'>, directory: string) {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const jobs = new Map<JobId, HomeJob>();
   const lasts = new Map<JobId, Last>();
-  const listeners: (() => void)[] = [];
+  const streamsOf = (id: JobId): string => join(directory, `${id}.streams`);
+
   for (const name of readdirSync(directory)) {
-    const [id = '', kind] = name.split('.');
-    if (!isJobId(id) || (kind !== undefined && kind !== 'streams') || name.endsWith('.new')) rmSync(join(directory, name), { force: true });
-    else if (kind === undefined) {
+    if (isJobId(name)) {
       const record = recordIn(join(directory, name));
-      if ('spec' in record) jobs.set(id, record);
-      else lasts.set(id, record);
-    }
+      if ('spec' in record) jobs.set(name, { ...record, heardAt: now() });
+      else lasts.set(name, record);
+    } else if (!isJobId(name.replace(/\.streams$/, ''))) rmSync(join(directory, name), { force: true });
   }
-  const write = (id: JobId, value: HomeJob | Last): void => {
-    const path = join(directory, id);
-    writeFileSync(`${path}.new`, JSON.stringify(value), { mode: 0o600 });
-    renameSync(`${path}.new`, path);
-  };
-  const isWritten = (id: JobId, last: Last): boolean => {
-    try {
-      write(id, last);
-      return true;
-    } catch {
-      for (const name of [id, `${id}.new`]) rmSync(join(directory, name), { force: true });
-      return false;
-    }
-  };
-  const keep = (job: HomeJob): HomeJob => {
-    jobs.set(job.spec.id, job);
-    write(job.spec.id, job);
-    for (const listener of listeners) listener();
-    return job;
-  };
+
+  /** Changes the lasting part of a record. Throws system errors. */
+  function change(job: HomeJob, changes: Partial<Lasting>): void {
+    const { spec, options, node, moves, state, began, since, checkpoint } = Object.assign(job, changes);
+    if (changes.node !== undefined) heard(job);
+    if (jobs.get(spec.id) === job) replaceFile(join(directory, spec.id), JSON.stringify({ spec, options, node, moves, state, began, since, checkpoint }));
+  }
+
+  function heard(job: HomeJob): void {
+    Object.assign(job, { heardAt: now(), asked: undefined });
+  }
+
   return {
-    jobs,
-    put: (job) => void keep(job),
-    change(id, change) {
+    jobs: jobs as ReadonlyMap<JobId, HomeJob>,
+    change,
+    /** Throws `FarmError` `job.unknown`. */
+    get(id: JobId): HomeJob {
       const job = jobs.get(id);
-      if (job === undefined) throw new FarmError('job.unknown', `no job ${id} has its home here`, 'mps shows those there are');
-      return keep({ ...job, ...change });
+      if (job === undefined) throw new FarmError('job.unknown', `job ${id} has ended, or has its home on another node`, 'mps shows those there are');
+      return job;
     },
-    remove(id, last) {
-      const wasJob = jobs.delete(id);
+    /** Enters a job that is about to begin on `node`. */
+    enter(spec: JobSpec, options: Wishes, node: number, checkpoint?: 'kept'): void {
+      const job: HomeJob = { spec, options, node, moves: 0, state: 'starting', began: Date.now(), since: Date.now(), checkpoint, heardAt: now() };
+      jobs.set(spec.id, job);
+      change(job, {});
+    },
+    /** Notes that the job is at `node`, whose streams or news have come. */
+    seenAt(job: HomeJob, node: number): void {
+      heard(job);
+      if (job.node === node) return;
+      log('info', 'job.moved', { job: job.spec.id, from: job.node, to: node });
+      change(job, { node, moves: job.moves + 1, since: Date.now() });
+    },
+    /** Removes a job. `last` is its end, for a deputy that is still there. */
+    remove(id: JobId, last?: Last): void {
+      jobs.delete(id);
       lasts.delete(id);
-      rmSync(join(directory, `${id}.streams`), { force: true });
-      if (last === undefined) rmSync(join(directory, id), { force: true });
-      else {
-        lasts.set(id, last);
-        // The first attempt removes the job's record if there is no room, and so makes room for the second.
-        if (!isWritten(id, last)) isWritten(id, last);
+      rmSync(streamsOf(id), { force: true });
+      if (last === undefined) {
+        rmSync(join(directory, id), { force: true });
+        return;
       }
-      if (wasJob) for (const listener of listeners) listener();
+      lasts.set(id, last);
+      try {
+        replaceFile(join(directory, id), JSON.stringify(last));
+      } catch (error) {
+        // The old record stays, so the next agent takes the job for lost, and does not start it again.
+        log('warn', 'job.unkept', { job: id, reason: sentence(error) });
+      }
     },
-    last(id) {
-      const [, last] = [...lasts].find(([old]) => isOfSameProcess(old, id)) ?? [];
-      return last;
-    },
-    known: () => new Set(readdirSync(directory).map((name) => name.replace(/\..*$/, ''))),
-    leave: (id, streams) => keepFor(join(directory, `${id}.streams`), streams),
-    left: (id) => takeKept(join(directory, `${id}.streams`), readHomeStreams),
-    onChange: (listener) => void listeners.push(listener),
+    /** Returns the end of the job that this mosrun process started, whatever number its home had then. */
+    last: (id: JobId): Last | undefined => [...lasts].find(([old]) => isOfSameProcess(old, id))?.[1],
+    /** Returns the ids of all that the table or its files have: jobs, those that have ended, and those that had not begun when the previous agent ended. */
+    known: (): ReadonlySet<JobId> => new Set(readdirSync(directory).map((name) => name.replace(/\..*$/, ''))),
+    /** Keeps the state of a job's streams for the next agent. Throws system errors. */
+    leave: (id: JobId, streams: HomeStreamsState): void => keepFor(streamsOf(id), streams),
+    /** Returns the state of the streams that the previous agent has left, once. */
+    left: (id: JobId): HomeStreamsState | undefined => takeKept(streamsOf(id), readHomeStreams),
   };
 }
 
@@ -125,29 +144,11 @@ export function openHomeTable(directory: string): HomeTable {
  * Reads the record of a job. Throws `FarmError` `job.unreadable`, and then this node takes no jobs until the file can be read or is removed: without the record
  * nobody knows whether the job runs, and its mosrun would start the program once more.
  */
-function recordIn(path: string): HomeJob | Last {
+function recordIn(path: string): Lasting | Last {
   try {
-    return readJson(readFileSync(path, 'utf8'), readRecord);
+    return readJson(readFileSync(path, 'utf8'), (value) => (fields(value, 'a job').has('spec') ? readLasting(value) : readLast(value)));
   } catch (error) {
-    throw new FarmError(
-      'job.unreadable',
-      `${path}, which says where a job of this node runs, cannot be read: ${sentence(error)}`,
-      `end that mosrun and remove the file`,
-      error,
-    );
+    const message = `${path}, which says where a job of this node runs, cannot be read: ${sentence(error)}`;
+    throw new FarmError('job.unreadable', message, 'end that mosrun and remove the file', error);
   }
-}
-
-function readRecord(value: unknown): HomeJob | Last {
-  const from = fields(value, 'a job');
-  if (!from.has('spec')) {
-    const why = perhaps(from, 'why', text);
-    return { status: whole(from, 'status', 0, 255), ...(why === undefined ? {} : { why }) };
-  }
-  const checkpoint = from.get('checkpoint') === 'kept' ? 'kept' : perhaps(from, 'checkpoint', (all, name) => readMade(all.get(name)));
-  return {
-    ...{ spec: readSpec(from.get('spec')), options: readWishes(from.get('options')), node: whole(from, 'node', 1), moves: whole(from, 'moves') },
-    ...{ state: readJobState(from, 'state'), began: whole(from, 'began'), since: whole(from, 'since') },
-    ...(checkpoint === undefined ? {} : { checkpoint }),
-  };
 }

@@ -68,49 +68,13 @@ interface Said {
   portable?: true;
 }
 
-type Flag = (said: Said) => void;
-
-/** Ignores openMosix's -e, -E, -r and -R, which say what becomes of a process' statistics at execve and fork: a job is a whole process tree, and has one. */
-const ignored: Flag = () => undefined;
-
-const flags: Readonly<Record<string, Flag>> = {
-  h: (said) => toPlace(said, { kind: 'here' }, true),
-  b: (said) => toPlace(said, { kind: 'best' }, false),
-  F: (said) => {
-    said.force = true;
-  },
-  l: (said) => {
-    said.lock = false;
-  },
-  L: (said) => {
-    said.lock = true;
-  },
-  // -k keeps a lock, and at the start of a job there is none.
-  k: (said) => {
-    said.lock = false;
-  },
-  c: (said) => {
-    said.hint = 'cpu';
-  },
-  i: (said) => {
-    said.hint = 'io';
-  },
-  n: (said) => {
-    said.keep = keeps.n;
-  },
-  s: (said) => {
-    said.keep = keeps.s;
-  },
-  f: (said) => {
-    said.keep = keeps.f;
-  },
-  z: (said) => {
-    said.named = true;
-  },
-  e: ignored,
-  E: ignored,
-  r: ignored,
-  R: ignored,
+/**
+ * The letters without a value, each with what it says. -k keeps a lock, and at the start of a job there is none. openMosix's -e, -E, -r and -R say what becomes
+ * of a process' statistics at execve and fork: a job is a whole process tree, and has one.
+ */
+const flags: Readonly<Record<string, Partial<Said>>> = {
+  ...{ F: { force: true }, l: { lock: false }, L: { lock: true }, k: { lock: false }, c: { hint: 'cpu' }, i: { hint: 'io' }, z: { named: true } },
+  ...{ n: { keep: keeps.n }, s: { keep: keeps.s }, f: { keep: keeps.f }, e: {}, E: {}, r: {}, R: {} },
 };
 
 const valued: Readonly<Record<string, (said: Said, value: string) => void>> = {
@@ -179,7 +143,7 @@ function readOption(said: Said, word: string, rest: string[]): void {
     if (/\d/.test(letter)) throw wrong(`"${shown(word)}" is no node: write -ID first, or -jNAME`);
     if (value !== undefined) valued[letter]?.(said, value);
     else if (letter !== 'R' && Object.hasOwn(valued, letter)) throw wrong(`-${letter} wants a value`);
-    else flag(letter)(said);
+    else readFlag(said, letter);
   }
 }
 
@@ -193,10 +157,10 @@ function chosen({ place, force, lock, fixed, hint, keep, interval, checkpoint }:
   };
 }
 
-function flag(letter: string): Flag {
-  const found = Object.hasOwn(flags, letter) ? flags[letter] : undefined;
-  if (found !== undefined) return found;
-  throw wrong(`-${letter.replace(/[^\x21-\x7e]/, '?')} is no option`);
+function readFlag(said: Said, letter: string): void {
+  if (letter === 'h' || letter === 'b') toPlace(said, { kind: letter === 'h' ? 'here' : 'best' }, letter === 'h');
+  else if (Object.hasOwn(flags, letter)) Object.assign(said, flags[letter]);
+  else throw wrong(`-${letter.replace(/[^\x21-\x7e]/, '?')} is no option`);
 }
 
 function toPlace(said: Said, place: Place, fixed: boolean): void {

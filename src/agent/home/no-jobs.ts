@@ -1,9 +1,11 @@
 // Writes the reason why this node runs no jobs to a file, from which mosrun tells its user while no agent answers.
 // The file lies beside the directory of deputies and counts as long as the agent that wrote it runs.
-import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
+
+import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { FarmError, sentence } from '../../base/errors.ts';
 import { statOf } from '../criu/processes.ts';
+import { replaceFile } from '../job/kept-file.ts';
 
 const defaultFile = '/run/farm-agent/no-jobs';
 
@@ -20,8 +22,7 @@ export function tellNoJobs(error: unknown, file = defaultFile): void {
   const reason = sentence(error).replaceAll(/\s*\n\s*/g, ' ');
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o755 });
-    writeFileSync(`${file}.new`, `${process.pid} ${statOf('self')?.start}\n${reason}\n${hint ?? 'journalctl -u farm-agent says more'}\n`, { mode: 0o644 });
-    renameSync(`${file}.new`, file);
+    replaceFile(file, `${process.pid} ${statOf('self')?.start}\n${reason}\n${hint ?? 'journalctl -u farm-agent says more'}\n`, 0o644);
   } catch {
     // mosrun then says that there is no agent
   }

@@ -1,6 +1,8 @@
 // Rules for checkpoints: when one is due (mosrun -A), which job goes first, and which node restores a lost job.
+
 import { createHash } from 'node:crypto';
 import type { JobId } from '../../cluster/job-id.ts';
+import type { Wishes } from '../messages/luggage.ts';
 
 const minute = 60_000;
 /** Longest pause between a failed checkpoint and the next attempt, in milliseconds. */
@@ -11,25 +13,24 @@ export interface CheckpointState {
   /** Time of the last checkpoint, on this or another node, or else of the job's beginning. */
   readonly lastAt: number;
   /** Time of the last attempt on this node. */
-  readonly triedAt: number | undefined;
+  readonly triedAt?: number;
   /** Reason why the last attempt failed. */
-  readonly failure: string | undefined;
+  readonly failure?: string;
   /** True while a checkpoint is being made. */
   readonly isBusy: boolean;
-  /** The last checkpoint that was made on this node. */
-  readonly last: { readonly number: number; readonly at: number; readonly bytes: number } | undefined;
+  /** True once a checkpoint was made on this node. */
+  readonly isMade?: boolean;
 }
 
+/** The part of a job's record that these rules read. */
 export interface Candidate {
-  readonly id: JobId;
-  /** Interval between two checkpoints (mosrun -A). Undefined: none are wanted. */
-  readonly minutes: number | undefined;
-  readonly isMoving: boolean;
-  readonly state: CheckpointState;
+  readonly wishes: Pick<Wishes, 'checkpoint'>;
+  readonly goingTo?: number | undefined;
+  readonly checkpoint: CheckpointState;
 }
 
 /** Returns the time when the next checkpoint is due, or undefined if the job wants none. */
-export function dueAt({ minutes, state }: Pick<Candidate, 'minutes' | 'state'>): number | undefined {
+export function dueAt({ wishes: { checkpoint: minutes }, checkpoint: state }: Candidate): number | undefined {
   if (minutes === undefined) return undefined;
   const regular = state.lastAt + minutes * minute;
   if (state.triedAt === undefined || state.failure === undefined) return regular;
@@ -37,13 +38,10 @@ export function dueAt({ minutes, state }: Pick<Candidate, 'minutes' | 'state'>):
 }
 
 /** Returns the job that has waited longest, or undefined while another checkpoint is being made: both jobs would stand longer. */
-export function nextDue(jobs: readonly Candidate[], now: number): JobId | undefined {
-  if (jobs.some(({ state }) => state.isBusy)) return undefined;
-  const waiting = jobs.flatMap((job) => {
-    const at = dueAt(job);
-    return at === undefined || at > now || job.isMoving ? [] : [{ id: job.id, at }];
-  });
-  return waiting.sort((one, other) => one.at - other.at)[0]?.id;
+export function nextDue<Job extends Candidate>(jobs: readonly Job[], now: number): Job | undefined {
+  if (jobs.some(({ checkpoint }) => checkpoint.isBusy)) return undefined;
+  const timeOf = (job: Job): number => dueAt(job) ?? Number.POSITIVE_INFINITY;
+  return jobs.filter((job) => timeOf(job) <= now && job.goingTo === undefined).sort((one, other) => timeOf(one) - timeOf(other))[0];
 }
 
 /** Returns the place of `node` in the order in which living nodes try to restore a job: the same for all that see the same nodes, another for each job. */

@@ -1,9 +1,9 @@
-// The record that a node keeps of each job it runs, for the balancer: needs, speed of writing, past nodes, obstacles.
-import { sentence } from '../../base/errors.ts';
+// The one record that a node keeps of each job that it runs: needs, past nodes, obstacles, and what the job's home has been told and has asked for.
+
+import { FarmError, sentence } from '../../base/errors.ts';
 import { decayed, decayKeeps, type Job } from '../../cluster/balancing/job.ts';
-import type { JobId } from '../../cluster/job-id.ts';
 import type { Obstacle } from '../messages/jobs.ts';
-import { type Luggage, leftWith } from '../messages/luggage.ts';
+import { type Luggage, leftMax } from '../messages/luggage.ts';
 import type { CheckpointState } from './due.ts';
 import type { Attached, RunningJob, Usage } from './types.ts';
 
@@ -38,25 +38,33 @@ export interface Hosted {
   wishes: Luggage['wishes'];
   recalled: boolean;
   /** The features of a processor that the job's programs have seen, if this one has more. They hold until the job has new code. */
-  fewerFeatures: readonly string[] | undefined;
+  fewerFeatures?: readonly string[] | undefined;
   /** The instructions that the job's code could use at the last look, if those are not all of this processor. */
-  instructions: readonly string[] | undefined;
+  instructions?: readonly string[] | undefined;
   /** The features that the job was said to need when it was last offered. `isOfferNarrow`: they are fewer than this processor has, by the agent's own word. */
-  offeredFeatures: readonly string[] | undefined;
-  isOfferNarrow: boolean;
+  offeredFeatures?: readonly string[] | undefined;
+  isOfferNarrow?: boolean;
   obstacles: readonly Obstacle[];
   obstaclesAt: number;
   /** Id of the node to which the job is moving now. */
-  goingTo: number | undefined;
+  goingTo?: number | undefined;
   /**
    * Moves from here that came to nothing. `failures`: those that failed on the way; `failure`: the last reason; `restUntil`: until then the balancer leaves the
    * job alone.
    */
   attempts: number;
   failures: number;
-  failure: string | undefined;
+  failure?: string;
   restUntil: number;
   checkpoint: CheckpointState;
+  /** Processors on which the job has worked and for which it has waited, at its last measurement. */
+  work?: { readonly working: number; readonly waiting: number; readonly at: number };
+  /** A move that somebody has asked for, and that waits for a busy node `until` then. */
+  request?: { readonly to: number; readonly until: number } | undefined;
+  /** The last news that were sent to the job's home. `heardAt`: when the home last answered. `deniedAt`: since when it has not known the job. */
+  told?: { readonly text: string; readonly at: number } | undefined;
+  heardAt: number;
+  deniedAt?: number | undefined;
 }
 
 export function hostedFrom(job: RunningJob, attached: Attached, luggage: Luggage, now: number): Hosted {
@@ -64,11 +72,9 @@ export function hostedFrom(job: RunningJob, attached: Attached, luggage: Luggage
   return {
     ...{ job, attached, since: now, usedBefore: used, usedHere: 0, waitedHere: 0, memory: 0, processes: 1, cpu, dirtyRate, calls, moves, wishes, recalled },
     left: left.map(({ node, ago }) => ({ node, at: now - ago })),
-    ...{ fewerFeatures: undefined, instructions: undefined, offeredFeatures: undefined, isOfferNarrow: false },
-    // A new job counts as one that computes, so that forty that begin at once do not all begin here.
     samples: moves === 0 ? 1 : samplesFull,
-    ...{ obstacles: [], obstaclesAt: Number.NEGATIVE_INFINITY, goingTo: undefined, attempts: 0, failures: 0, failure: undefined, restUntil: 0 },
-    checkpoint: { lastAt: now - (luggage.checkpointed ?? 0), triedAt: undefined, failure: undefined, isBusy: false, last: undefined },
+    ...{ obstacles: [], obstaclesAt: Number.NEGATIVE_INFINITY, attempts: 0, failures: 0, restUntil: 0, heardAt: now },
+    checkpoint: { lastAt: now - (luggage.checkpointed ?? 0), isBusy: false },
   };
 }
 
@@ -85,7 +91,7 @@ function luggageHere(hosted: Hosted, now: number): Luggage {
 /** Returns what goes with the job as it leaves `self`. */
 export function luggageOf(hosted: Hosted, self: number, now: number): Luggage {
   const here = luggageHere(hosted, now);
-  const left = leftWith(here.left, { node: self, ago: 0 });
+  const left = [...here.left, { node: self, ago: 0 }].slice(-leftMax);
   return { ...here, moves: here.moves + 1, used: here.used + hosted.usedHere, left, recalled: false, features: hosted.offeredFeatures };
 }
 
@@ -181,5 +187,7 @@ export async function lookAtObstacles(hosted: Hosted, now: number): Promise<read
   return hosted.obstacles;
 }
 
-/** The jobs on this node, by their ids. */
-export type HostedJobs = Map<JobId, Hosted>;
+/** Returns the error for a job that is to move, or to be saved, in spite of these obstacles; undefined if there are none. */
+export function immovable(obstacles: readonly Obstacle[]): FarmError | undefined {
+  return obstacles[0] && new FarmError('job.immovable', obstacles.map(({ message }) => message).join('; '), obstacles[0].remedy);
+}

@@ -1,32 +1,53 @@
-// Keeps a value in a file on a tmpfs, from an agent that ends in order to the next agent.
-// The file is read once: after an agent that was killed the contents would be out of date.
+// Keeps values in files on a tmpfs, for the next agent of this node.
+
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { deserialize, serialize } from 'node:v8';
-import { systemCode, WireError } from '../../base/errors.ts';
-import { fields } from '../../base/fields.ts';
+import { WireError } from '../../base/errors.ts';
+import { fields, readJson } from '../../base/fields.ts';
+import { unlessGone } from './absence.ts';
 
-/** Version of the contents. An agent of another version goes on as after one that was killed. */
-const format = 1;
-
-/** Writes all of `value` or nothing. Throws system errors. */
-export function keepFor(path: string, value: object): void {
+/** Writes all of the content or nothing. Throws system errors. */
+export function replaceFile(path: string, content: string | Buffer, mode = 0o600): void {
   try {
-    writeFileSync(`${path}.new`, serialize({ format, value }), { mode: 0o600 });
+    writeFileSync(`${path}.new`, content, { mode });
     renameSync(`${path}.new`, path);
   } catch (error) {
-    rmSync(`${path}.new`, { force: true }); // where there is no room for this job there may be for the next one
+    rmSync(`${path}.new`, { force: true }); // where there is no room for this file there may be for the next one
     throw error;
   }
 }
 
-/** Removes the file and returns what `read` makes of its contents; undefined if there is no file, or one that this agent does not understand. */
+/** Returns what `read` makes of a file of JSON; undefined if there is no such file. Throws system errors, and `WireError` `shape`. */
+export function jsonIn<Value>(path: string, read: (value: unknown) => Value): Value | undefined {
+  return unlessGone(() => readJson(readFileSync(path, 'utf8'), read));
+}
+
+/** Version of the contents of `keepFor`. An agent of another version goes on as after one that was killed. */
+const format = 1;
+
+/** Keeps a value with bytes in it, as an agent that ends in order. Throws system errors. */
+export function keepFor(path: string, value: object): void {
+  replaceFile(path, serialize({ format, value }));
+}
+
+/**
+ * Returns what `read` makes of a kept value; undefined if there is none, or one that this agent does not understand. Removes the file, which would be out of
+ * date after an agent that was killed.
+ */
 export function takeKept<Value>(path: string, read: (value: unknown) => Value): Value | undefined {
-  const bytes = bytesOf(path);
+  const bytes = unlessGone(() => readFileSync(path));
   if (bytes === undefined) return undefined;
   rmSync(path, { force: true });
-  try {
+  return ifUnderstood(() => {
     const kept = fields(deserialized(bytes), 'a kept file');
     return kept.get('format') === format ? read(kept.get('value')) : undefined;
+  });
+}
+
+/** Returns undefined in place of a `WireError`: for something that another version has written, and without which this agent can go on. */
+export function ifUnderstood<Value>(read: () => Value): Value | undefined {
+  try {
+    return read();
   } catch (error) {
     if (error instanceof WireError) return undefined;
     throw error;
@@ -39,14 +60,5 @@ function deserialized(bytes: Buffer): unknown {
     return deserialize(bytes);
   } catch (error) {
     throw new WireError('shape', 0, `a kept file: ${String(error)}`);
-  }
-}
-
-function bytesOf(path: string): Buffer | undefined {
-  try {
-    return readFileSync(path);
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return undefined;
-    throw error;
   }
 }

@@ -1,11 +1,10 @@
 // Notes about a job for the next agent of its node: its luggage, and how far its streams are.
 // They lie in the job's directory. When an agent ends in order, it keeps the streams whole.
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+
 import { join } from 'node:path';
-import { systemCode, WireError } from '../../base/errors.ts';
-import { readJson } from '../../base/fields.ts';
+import { systemCode } from '../../base/errors.ts';
 import { type Luggage, readLuggage, readPositions, type StreamPositions } from '../messages/luggage.ts';
-import { keepFor, takeKept } from './kept-file.ts';
+import { ifUnderstood, jsonIn, keepFor, replaceFile, takeKept } from './kept-file.ts';
 import { type KeptStreams, readKeptStreams } from './kept-streams.ts';
 
 /** Pause between two notes, in milliseconds. */
@@ -39,7 +38,7 @@ export function jobNotes(directory: string): JobNotes {
     left() {
       const state = takeKept(whole, readKeptStreams);
       if (state !== undefined) return { kind: 'whole', state };
-      const at = noteIn(noted, readPositions);
+      const at = ifUnderstood(() => jsonIn(noted, readPositions));
       return at === undefined ? undefined : { kind: 'noted', at };
     },
     note(at) {
@@ -56,27 +55,15 @@ export function jobNotes(directory: string): JobNotes {
       keepFor(whole, state);
     },
     pack: (value) => write(luggage, value),
-    packed: () => noteIn(luggage, readLuggage),
+    packed: () => ifUnderstood(() => jsonIn(luggage, readLuggage)),
   };
 }
 
-/** Writes all or nothing. */
 function write(path: string, value: object): void {
   try {
-    writeFileSync(`${path}.new`, JSON.stringify(value), { mode: 0o600 });
-    renameSync(`${path}.new`, path);
+    replaceFile(path, JSON.stringify(value));
   } catch (error) {
     // The job has ended and its directory is gone. Or the memory is full: the next agent then uses an older note and what the job's home says.
     if (!['ENOENT', 'ENOSPC'].includes(systemCode(error) ?? '')) throw error;
-  }
-}
-
-/** Returns undefined for a note that is not there, or is not whole: the first one may have been cut off. */
-function noteIn<Value>(path: string, read: (value: unknown) => Value): Value | undefined {
-  try {
-    return readJson(readFileSync(path, 'utf8'), read);
-  } catch (error) {
-    if (error instanceof WireError || systemCode(error) === 'ENOENT') return undefined;
-    throw error;
   }
 }

@@ -69,7 +69,7 @@ export function asking(stream: Duplex, node: number, patience: number, onClosed:
     const answer = readAnswer(value);
     const asked = answer.number === undefined ? undefined : waiting.get(answer.number);
     asked?.settle(() => {
-      if ('value' in answer) return answer.value;
+      if (!('code' in answer)) return answer.value;
       throw new FarmError(answer.code, answer.message, answer.hint);
     });
   }

@@ -142,7 +142,7 @@ export async function opened(stream: Duplex, node: number, patience: number): Pr
     stream.on('error', () => {}).destroy();
     throw new FarmError('link.cut', `the connection to node ${node} broke before it answered: ${sentence(error)}`, 'is the node up? mosctl status', error);
   }
-  if ('value' in answer) return;
+  if (!('code' in answer)) return;
   stream.on('error', () => {}).destroy();
   throw new FarmError(answer.code, answer.message, answer.hint);
 }

@@ -1,129 +1,72 @@
 // The specification of a job: the program to run, its user, and the place of its files.
 // The specification goes with every start and move. Each field is checked, because the job engine starts programs by it.
-import { type Fields, fields, list, malformed, oneOf, perhaps, signed, text, texts, whole, wholes } from '../../base/fields.ts';
-import { type JobId, readJobId } from '../../cluster/job-id.ts';
+
+import { flag, malformed, signed, text, whole } from '../../base/fields.ts';
+import { readJobId } from '../../cluster/job-id.ts';
 import { nodeIdMax } from '../../cluster/map/map.ts';
+import { inner, listOf, optional, shape, tested, textUpTo, wholeIn, wordOf } from './shapes.ts';
 
-/** The size of a terminal. */
-export interface Window {
-  readonly columns: number;
-  readonly rows: number;
-}
+export const nodeId = wholeIn(1, nodeIdMax);
 
-/** A resource limit, as in /proc/PID/limits; `undefined` means unlimited. */
-export interface Limit {
-  /** Name of the resource, as in prlimit(1): nofile, stack, ... */
-  readonly resource: string;
-  readonly soft: number | undefined;
-  readonly hard: number | undefined;
-}
+/** Reads the size of a terminal. A terminal that has no size yet says 0. */
+export const readWindow = shape({ columns: wholeIn(0, 0xffff), rows: wholeIn(0, 0xffff) });
+export type Window = ReturnType<typeof readWindow>;
 
-const streamKinds = ['terminal', 'merged', 'separate'] as const;
-/** How a job's output reaches its deputy: through a terminal of the job's own, through one pipe for stdout and stderr, or through two. */
-export type StreamKind = (typeof streamKinds)[number];
+/** Reads a resource limit, by its name in prlimit(1): nofile, stack, ... An absent bound means unlimited. */
+const readLimit = shape({ resource: tested(text, (name) => /^[a-z]{1,32}$/.test(name), 'no name of a limit'), soft: optional(whole), hard: optional(whole) });
+export type Limit = ReturnType<typeof readLimit>;
 
-/**
- * The specification of a job, the same for its whole life and on every node. It is taken from /proc of the deputy, so that nobody can claim to be somebody
- * else.
- */
-export interface JobSpec {
-  readonly id: JobId;
+/** The header of a stream has at most 1 MiB, which bounds both the length of these lists and that of their texts. */
+const words = listOf(2 ** 20, textUpTo(2 ** 20));
+const userId = wholeIn(0, 0xffffffff);
+const path = tested(text, (value) => value.startsWith('/') && !value.includes('\0') && !value.split('/').includes('..'), 'no absolute path');
+
+const readFields = shape({
+  id: readJobId,
   /** The node on which the user called mosrun. */
-  readonly home: number;
+  home: nodeId,
   /** Host name of the home: the job sees it as its own. */
-  readonly hostname: string;
+  hostname: textUpTo(255),
   /** Process id of mosrun on the home: the user knows the job by this number. */
-  readonly deputy: number;
+  deputy: wholeIn(1, 2 ** 22),
   /** The program to look for in PATH, or its path, and its arguments. */
-  readonly args: readonly string[];
+  args: tested(words, ({ length }) => length > 0, 'no program'),
   /** The program's argv[0], if it differs from the path: mosrun -z. */
-  readonly name: string | undefined;
+  name: optional(text),
   /** Variables in the form `NAME=value`. */
-  readonly environment: readonly string[];
-  readonly directory: string;
-  readonly umask: number;
-  readonly uid: number;
-  readonly gid: number;
-  readonly groups: readonly number[];
-  readonly niceness: number;
-  readonly limits: readonly Limit[];
-  readonly streams: StreamKind;
+  environment: words,
+  directory: path,
+  umask: wholeIn(0, 0o777),
+  uid: userId,
+  gid: userId,
+  groups: listOf(65_536, userId),
+  niceness: signed,
+  limits: listOf(64, inner(readLimit)),
+  /** How the job's output reaches its deputy: through a terminal of the job's own, through one pipe for stdout and stderr, or through two. */
+  streams: wordOf(['terminal', 'merged', 'separate']),
   /** Size of the terminal when the job began. */
-  readonly window: Window | undefined;
-  /** Mounts of the home node below its root that the job sees, absolute, parents first: `/tmp`, `/home`. */
-  readonly mounts: readonly string[];
+  window: optional(inner(readWindow)),
+  /** Mounts of the home node below its root that the job sees, parents first: `/tmp`, `/home`. */
+  mounts: listOf(1000, path),
   /** The image that the home has booted, `/NAME/VERSION`; empty where that is not known. */
-  readonly image: string;
+  image: textUpTo(200),
   /** Number of times that the job was restored from a checkpoint; absent if never. A copy from an earlier life does not count as the job any more. */
-  readonly life?: number;
+  life: optional(whole),
   /** The job's first id, if it has been restored for another home: its checkpoints are kept under this id. */
-  readonly origin?: JobId;
+  origin: optional(readJobId),
   /** The job was a plain process, which is its deputy now. Its streams carry the frames of adoption/frames-script.ts. */
-  readonly adopted?: true;
+  adopted: optional(flag),
   /** mosrun --portable: the job's programs use only the instructions of every x86-64. */
-  readonly portable?: true;
-}
+  portable: optional(flag),
+});
 
-/** Most characters of a text and most items of a list: the header of a stream has at most 1 MiB. */
-const bytesMax = 2 ** 20;
-/** Largest user or group id. */
-const idMax = 0xffffffff;
-/** Largest process id of a 64-bit kernel (pid_max). */
-const pidMax = 2 ** 22;
-const limitsMax = 64;
-const mountsMax = 1000;
-/** Length of an image's name and version. */
-const imageMax = 200;
+/** The specification is the same for a job's whole life and on every node. It is taken from /proc of the deputy, so nobody can claim to be somebody else. */
+export type JobSpec = ReturnType<typeof readFields>;
+export type StreamKind = JobSpec['streams'];
 
 /** Throws `WireError` `shape`. */
 export function readSpec(value: unknown): JobSpec {
-  const from = fields(value, 'spec');
-  const life = perhaps(from, 'life', whole);
-  const origin = perhaps(from, 'origin', readJobId);
-  const spec: JobSpec = {
-    id: readJobId(from, 'id'),
-    home: whole(from, 'home', 1, nodeIdMax),
-    hostname: text(from, 'hostname', 255),
-    deputy: whole(from, 'deputy', 1, pidMax),
-    args: texts(from, 'args', bytesMax, bytesMax),
-    name: perhaps(from, 'name', text),
-    environment: texts(from, 'environment', bytesMax, bytesMax),
-    directory: path(from, 'directory'),
-    umask: whole(from, 'umask', 0, 0o777),
-    uid: whole(from, 'uid', 0, idMax),
-    gid: whole(from, 'gid', 0, idMax),
-    groups: wholes(from, 'groups', 65_536, 0, idMax),
-    niceness: signed(from, 'niceness'),
-    limits: list(from, 'limits', limitsMax, readLimit),
-    streams: oneOf(from, 'streams', streamKinds),
-    window: perhaps(from, 'window', readWindow),
-    mounts: list(from, 'mounts', mountsMax, (item) => path(new Map([['mount', item]]), 'mount')),
-    image: text(from, 'image', imageMax),
-    ...(life === undefined ? {} : { life }),
-    ...(origin === undefined ? {} : { origin }),
-    ...(from.get('adopted') === true ? { adopted: true } : {}),
-    ...(from.get('portable') === true ? { portable: true } : {}),
-  };
-  if (spec.args.length === 0) throw malformed('args', 'no program');
+  const spec = readFields(value);
   if (!spec.id.startsWith(`${spec.home}-${spec.deputy}-`)) throw malformed('id', 'not of this home and deputy');
   return spec;
-}
-
-function readLimit(value: unknown): Limit {
-  const from = fields(value, 'limit');
-  const resource = text(from, 'resource', 32);
-  if (!/^[a-z]+$/.test(resource)) throw malformed('resource', 'no name of a limit');
-  return { resource, soft: perhaps(from, 'soft', whole), hard: perhaps(from, 'hard', whole) };
-}
-
-/** Reads the size of a terminal. A terminal that has no size yet says 0. */
-export function readWindow(from: Fields, name: string): Window {
-  const window = fields(from.get(name), name);
-  return { columns: whole(window, 'columns', 0, 0xffff), rows: whole(window, 'rows', 0, 0xffff) };
-}
-
-function path(from: Fields, name: string): string {
-  const value = text(from, name);
-  if (value.startsWith('/') && !value.includes('\0') && !value.split('/').includes('..')) return value;
-  throw malformed(name, 'no absolute path');
 }

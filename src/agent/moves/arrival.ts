@@ -1,57 +1,40 @@
 // Receives a job that moves here, and keeps it frozen until the handshake says which node may run it.
 // The pages go into criu's page server; then the images come, and the job is restored.
+
 import type { Duplex } from 'node:stream';
 import { FarmError, sentence, systemCode, WireError } from '../../base/errors.ts';
-import type { MoveId } from '../../cluster/balancing/handshake.ts';
 import type { ArrivingJob, JobEngine, RunningJob } from '../job/types.ts';
-import type { JobSpec } from '../messages/job-spec.ts';
-import type { Luggage, StreamPositions } from '../messages/luggage.ts';
+import type { StreamPositions } from '../messages/luggage.ts';
+import type { MoveHeader, Progress } from '../messages/moves.ts';
 import { progressLine, readImagesHead } from '../messages/moves.ts';
 import type { Fault } from './departure.ts';
 import { readerOf, write } from './lines.ts';
 import { receivePages } from './tunnel.ts';
 
-export interface Arrival {
-  readonly move: MoveId;
-  readonly spec: JobSpec;
-  readonly luggage: Luggage;
-  /** Takes a stream of the job's pages. */
-  pages(stream: Duplex): void;
-  /** Lets the job run here. Rejects if it could not be run; nothing is left then. */
-  run(): Promise<{ readonly job: RunningJob; readonly positions: StreamPositions }>;
-  /** Gives up the job. Settles when nothing is left of it here. */
-  drop(): Promise<void>;
-}
+export type Arrival = ReturnType<typeof arrive>;
 
 export interface ArrivalOptions {
-  readonly engine: JobEngine;
-  readonly move: MoveId;
-  readonly spec: JobSpec;
-  readonly luggage: Luggage;
-  readonly stream: Duplex;
+  readonly engine: Pick<JobEngine, 'receive'>;
   readonly fault: Fault;
-  /** Settles when an older copy of the job has been cleared away here. */
-  readonly after: Promise<unknown> | undefined;
-  /** Called when the whole job is here, and stands. */
-  readonly onComplete: () => void;
-  /** Called with the reason when the job cannot be received. */
-  readonly onBroken: (why: string) => void;
+  /** Settles when older copies of the job have been cleared away here. */
+  readonly after: Promise<unknown>;
+  /** Called when the whole job is here and stands, or with the reason why it cannot be received. */
+  readonly onOver: (why?: string) => void;
 }
 
-export function arrive({ engine, move, spec, luggage, stream, fault, after, onComplete, onBroken }: ArrivalOptions): Arrival {
+export function arrive(header: MoveHeader, stream: Duplex, { engine, fault, after, onOver }: ArrivalOptions) {
+  const { spec } = header;
   let arriving: ArrivingJob | undefined;
   let positions: StreamPositions | undefined;
-  let ended: Promise<unknown> | undefined;
+  let isSettled = false;
 
-  const begin = async (): Promise<ArrivingJob> => {
-    await after;
+  const begun = after.then(async () => {
     await fault('receive', spec.id);
     arriving = await engine.receive(spec);
     return arriving;
-  };
-  const begun = begin();
-  const receive = async (): Promise<void> => {
-    stream.on('error', () => {}); // the reader reports the error
+  });
+
+  async function receive(): Promise<void> {
     const standing = await begun;
     await write(stream, progressLine({ ok: true }));
     const reader = readerOf(stream);
@@ -64,64 +47,55 @@ export function arrive({ engine, move, spec, luggage, stream, fault, after, onCo
     await standing.restore(images, unread, large);
     arriving = standing;
     ({ positions } = head);
-  };
-  const over = receive().then(
-    async () => {
-      onComplete();
-      // The answer goes out last: a source that hears it must not find this node without the job.
-      await write(stream, progressLine({ ok: true })).catch(() => {}); // the handshake tells the source, too
-      closeStream();
-    },
-    async (error: unknown) => {
-      const code = error instanceof FarmError || error instanceof WireError ? error.code : (systemCode(error) ?? 'move.broken');
-      await write(stream, progressLine({ ok: false, code, why: sentence(error) })).catch(() => {}); // the source has gone
-      closeStream();
-      onBroken(sentence(error));
-    },
-  );
+  }
 
-  /** Closes the stream after the last answer. Nobody reads from it any more, so this node would never see the source close its end. */
-  function closeStream(): void {
+  /** Closes the stream after this answer: nobody reads from it any more, so this node would never see the source close its end. */
+  async function answerLast(progress: Progress): Promise<void> {
+    await write(stream, progressLine(progress)).catch(() => {}); // the handshake tells the source, too
     stream.end(() => stream.destroy());
   }
 
-  return {
-    move,
-    spec,
-    luggage,
-    pages(pages) {
-      carry(pages).catch(() => pages.destroy()); // criu at the source sees that nobody listens
+  const over = receive().then(
+    async () => {
+      onOver();
+      await answerLast({ ok: true }); // a source that hears this must not find this node without the job
     },
-    run() {
-      const work = async () => {
-        await over;
-        if (arriving === undefined || positions === undefined) throw new FarmError('move.broken', 'it is not here');
-        try {
-          await fault('run', spec.id);
-          return { job: await arriving.run(), positions };
-        } catch (error) {
-          await arriving.drop();
-          throw error;
-        }
-      };
-      const running = work();
-      ended = running.catch(() => {});
-      return running;
+    async (error: unknown) => {
+      const code = error instanceof FarmError || error instanceof WireError ? error.code : (systemCode(error) ?? 'move.broken');
+      await answerLast({ ok: false, code, why: sentence(error) });
+      onOver(sentence(error));
     },
-    drop() {
-      ended ??= (async () => {
-        stream.destroy();
-        await over;
-        await arriving?.drop();
-      })();
-      return ended.then(() => {});
-    },
-  };
+  );
 
   async function carry(pages: Duplex): Promise<void> {
-    pages.on('error', () => {}); // the reader of the pages gets the error
     await begun;
-    if (arriving === undefined || ended !== undefined) throw new FarmError('move.broken', 'no job is awaited');
+    if (arriving === undefined || isSettled) throw new FarmError('move.broken', 'no job is awaited');
     await receivePages(pages, await arriving.listen());
   }
+
+  return {
+    ...header,
+    /** Takes a stream of the job's pages. If that fails, criu at the source sees that nobody listens. */
+    pages: (pages: Duplex): void => void carry(pages).catch(() => pages.destroy()),
+    /** Lets the job run here. Rejects if it could not be run; nothing is left then. */
+    async run(): Promise<{ readonly job: RunningJob; readonly positions: StreamPositions }> {
+      isSettled = true;
+      await over;
+      if (arriving === undefined || positions === undefined) throw new FarmError('move.broken', 'it is not here');
+      try {
+        await fault('run', spec.id);
+        return { job: await arriving.run(), positions };
+      } catch (error) {
+        await arriving.drop();
+        throw error;
+      }
+    },
+    /** Gives up the job, in place of `run`. Settles when nothing is left of it here. */
+    async drop(): Promise<void> {
+      isSettled = true;
+      stream.destroy();
+      await over;
+      await arriving?.drop();
+    },
+  };
 }

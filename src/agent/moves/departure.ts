@@ -1,13 +1,14 @@
 // Moves a job away: copies its memory while it runs, then freezes it and sends the rest.
 // The job stands here until the handshake says which node may run it.
+
 import type { Duplex } from 'node:stream';
 import { FarmError, sentence } from '../../base/errors.ts';
 import { notWeighed } from '../../cluster/balancing/deflating.ts';
 import type { MoveId } from '../../cluster/balancing/handshake.ts';
 import { anotherRound } from '../../cluster/balancing/precopy.ts';
 import { type Hosted, hasOutgrownOffer, luggageOf } from '../job/hosted.ts';
+import type { ThisNode } from '../job/this-node.ts';
 import type { FrozenJob, Round, TakePages } from '../job/types.ts';
-import type { Link } from '../link/link.ts';
 import { type ImagesHead, type MoveHeader, movePurpose, type PagesHeader, pagesPurpose, readProgress } from '../messages/moves.ts';
 import { type Reader, readerOf, write } from './lines.ts';
 import type { Carried } from './page-frames.ts';
@@ -37,32 +38,19 @@ export interface MoveFigures extends Carried {
  */
 type Part = 'open' | 'copy' | 'dump' | 'detach' | 'send' | 'restore' | 'begin' | 'discard';
 
-export interface Departure {
-  /** Writes down that the target may run the job. To be called, and awaited, before the target is told. */
-  give(): Promise<void>;
-  /** Lets the job run on here. Settles when it does. */
-  keep(): Promise<void>;
-  /** Removes the copy here, because the job runs elsewhere. Settles when the copy is gone. */
-  discard(): Promise<void>;
-  /** Settles when everything is sent, or could not be sent; never rejects. */
-  readonly over: Promise<void>;
-  figures(): MoveFigures;
-}
+export type Departure = ReturnType<typeof depart>;
 
 export interface DepartureOptions {
-  readonly link: Link;
   readonly to: number;
   readonly move: MoveId;
-  readonly hosted: Hosted;
-  readonly now: () => number;
   readonly precopy: boolean;
   readonly fault: Fault;
   /** Called with the reason when the job could not be dumped or sent. */
   readonly onFailed: (why: string) => void;
 }
 
-export function depart(options: DepartureOptions): Departure {
-  const { link, to, move, hosted, now, fault } = options;
+export function depart({ link, now }: ThisNode, hosted: Hosted, options: DepartureOptions) {
+  const { to, move, fault } = options;
   const { job, attached } = hosted;
   const { id } = job.spec;
   const began = now();
@@ -80,9 +68,7 @@ export function depart(options: DepartureOptions): Departure {
   let detached = false;
   let cancelled = false;
   const rounds: Round[] = [];
-  let figures: MoveFigures = { ...carried, total: 0, frozen: 0, rounds: 0, parts: {} };
   const parts: Partial<Record<Part, number>> = {};
-  let ended: Promise<void> | undefined;
   let given: Promise<void> | undefined;
 
   const goOn = (): void => {
@@ -176,49 +162,39 @@ export function depart(options: DepartureOptions): Departure {
     options.onFailed(sentence(error));
   });
 
-  const finish = async (end: (frozen: FrozenJob) => Promise<void>, streams: () => void): Promise<void> => {
-    await over;
-    control?.destroy();
-    const standing = frozen;
-    passed('begin');
-    const frozenFor = frozenAt === 0 ? 0 : now() - frozenAt;
-    if (standing !== undefined) await end(standing);
-    passed('discard');
-    streams();
-    figures = { ...carried, total: now() - began, frozen: frozenFor, rounds: rounds.length, parts };
-  };
-
   return {
-    over,
-    figures: () => figures,
-    give() {
+    hosted,
+    /** Writes down that the target may run the job. To be called, and awaited, before the target is told. */
+    give(): Promise<void> {
       given ??= (frozen?.give(to) ?? Promise.reject(new FarmError('move.broken', 'it does not stand yet'))).catch((error: unknown) => {
         given = undefined; // the handshake repeats its message, and then this is written again
         throw error;
       });
       return given;
     },
-    keep() {
+    /** Lets the job run on here. Settles when it does. */
+    async keep(): Promise<void> {
       cancelled = true;
       control?.destroy();
       pages?.destroy();
       sending?.close();
-      ended ??= finish(
-        (standing) => standing.thaw(),
-        () => (detached ? attached.resume() : paused ? attached.unpause() : undefined),
-      );
-      return ended;
+      await over;
+      control?.destroy();
+      await frozen?.thaw();
+      if (detached) attached.resume();
+      else if (paused) attached.unpause();
     },
-    discard() {
+    /** Removes the copy here, because the job runs elsewhere. Settles when the copy is gone. */
+    async discard(): Promise<MoveFigures> {
       control?.destroy(); // the target has the whole job
-      ended ??= finish(
-        async (standing) => {
-          await fault('discard', id);
-          await standing.discard();
-        },
-        () => attached.release(),
-      );
-      return ended;
+      await over;
+      passed('begin');
+      const stood = now() - frozenAt;
+      await fault('discard', id);
+      await frozen?.discard();
+      passed('discard');
+      attached.release();
+      return { ...carried, total: now() - began, frozen: stood, rounds: rounds.length, parts };
     },
   };
 }

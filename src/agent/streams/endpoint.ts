@@ -1,6 +1,7 @@
 // Sends and receives the streams of a job at one end: at the job's home, or at the node where the job runs.
 // An endpoint outlives its connections. Bytes that the other side did not receive before a break are sent again over the next connection.
-import type { Duplex } from 'node:stream';
+
+import type { Duplex, Readable } from 'node:stream';
 import { WireError } from '../../base/errors.ts';
 import type { EndpointState } from '../job/kept-streams.ts';
 import { type Channel, encodeStreamFrame, pieceMax, type StreamFrame, streamFrames } from '../messages/stream-frames.ts';
@@ -13,15 +14,15 @@ export interface EndpointOptions {
   /** Says how a channel goes on if its job was made again from a checkpoint. */
   readonly again?: Readonly<Partial<Record<Channel, Again>>>;
   /** Channels that arrive here, each with the offset at which it begins. `sink` gets at most `piece` bytes at once. */
-  readonly receives: Readonly<Partial<Record<Channel, { readonly from: number; readonly sink: Sink; readonly onEnd: () => void; readonly piece?: number }>>>;
+  readonly receives: Readonly<Partial<Record<Channel, { readonly from: number; readonly sink: Sink; readonly onEnd?: () => void; readonly piece?: number }>>>;
   /** Called when a channel may have room for more bytes. */
   readonly onRoom: () => void;
   /** Called when the other side does not read this channel any more. */
   readonly onGone: (channel: Channel) => void;
   /** Called when the other side does not know the job. */
-  readonly onUnknown: () => void;
+  readonly onUnknown?: () => void;
   /** Called when the other side has said how far it is. */
-  readonly onProgress: () => void;
+  readonly onProgress?: () => void;
   /** Called when the connection has ended and was not replaced. `why` is set if the other side broke the protocol. */
   readonly onLost: (why: string | undefined) => void;
 }
@@ -48,7 +49,7 @@ export class Endpoint {
       const [channel, state] = [name as Channel, before?.sends[name as Channel]];
       this.out.set(channel, state === undefined ? new Outgoing(from, options.again?.[channel]) : Outgoing.from(state, options.again?.[channel]));
     }
-    for (const [name, { from, sink, onEnd, piece = pieceMax }] of Object.entries(options.receives)) {
+    for (const [name, { from, sink, onEnd = () => {}, piece = pieceMax }] of Object.entries(options.receives)) {
       const channel = name as Channel;
       this.arriving.set(channel, new Arriving({ from, sink, onEnd, piece, onUsed: () => this.tellSoon(channel) }, before?.receives[channel]));
     }
@@ -131,6 +132,15 @@ export class Endpoint {
     this.pump();
   }
 
+  /** Reads from a stream as much as the channel has room for. */
+  fill(channel: Channel, from: Readable): void {
+    while (this.sending(channel).room > 0) {
+      const chunk: Buffer | null = from.read();
+      if (chunk === null) return;
+      this.give(channel, chunk);
+    }
+  }
+
   end(channel: Channel): void {
     this.sending(channel).ended = true;
     this.pump();
@@ -147,6 +157,12 @@ export class Endpoint {
   /** Hands nothing more to the sinks until `unpause`. */
   pause(): void {
     for (const here of this.arriving.values()) here.pause();
+  }
+
+  /** Pauses, and settles when the writes of the sinks that are finished by now have been counted, which takes two turns of the event loop. */
+  async quiet(): Promise<void> {
+    this.pause();
+    for (let turn = 0; turn < 2; turn += 1) await new Promise((resolve) => setImmediate(resolve));
   }
 
   unpause(): void {
@@ -168,7 +184,7 @@ export class Endpoint {
         if (this.ready.has(frame.channel)) out.acknowledge(frame.received, frame.used);
         else out.restart(frame.received, frame.used);
         this.ready.add(frame.channel);
-        this.options.onProgress();
+        this.options.onProgress?.();
         this.pump();
         this.options.onRoom();
         return;
@@ -181,7 +197,7 @@ export class Endpoint {
         this.options.onGone(frame.channel);
         return;
       case 'unknown':
-        this.options.onUnknown();
+        this.options.onUnknown?.();
         return;
     }
   }

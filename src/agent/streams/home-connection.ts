@@ -1,10 +1,12 @@
 // Connects the streams of a job with its home, and tries again after each failure.
+
 import { FarmError, WireError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import type { Link } from '../link/link.ts';
+import { ask } from '../link/link.ts';
+import { positionsCall } from '../messages/jobs.ts';
 import { type StreamsHeader, streamsPurpose } from '../messages/streams.ts';
 import type { JobStreams } from './job-streams.ts';
-import { positionsAtHome } from './taken-up.ts';
 
 /** First pause between attempts to reach the home, in milliseconds; doubled after each attempt. */
 const retryFirst = 200;
@@ -15,29 +17,15 @@ const retryMost = 3000;
  */
 const unusedMax = 256 * 1024;
 
-export interface HomeConnection {
-  /** Connects now, unless an attempt is under way. */
-  open(): Promise<void>;
-  /** Connects after a pause. */
-  openLater(): void;
-  /** Makes no further attempt. */
-  stop(): void;
-}
-
-export interface HomeConnectionOptions {
-  readonly link: Pick<Link, 'open' | 'call'>;
-  readonly log: Log;
-  /** True if the job begins here: its home has no streams of the job yet. */
-  readonly begins: boolean;
-}
-
-export function homeConnection(streams: JobStreams, { link, log, begins }: HomeConnectionOptions): HomeConnection {
+/** `begins`: the job begins here, so its home has no streams of it yet. */
+export function homeConnection(streams: JobStreams, link: Pick<Link, 'open' | 'call'>, log: Log, begins: boolean) {
   const { job, endpoint } = streams;
   const { spec } = job;
   let isOpening = false;
   let retry = retryFirst;
   let timer: NodeJS.Timeout | undefined;
 
+  /** Connects now, unless an attempt is under way. */
   async function open(): Promise<void> {
     if (isOpening || !streams.isIn('running')) return;
     isOpening = true;
@@ -77,7 +65,10 @@ export function homeConnection(streams: JobStreams, { link, log, begins }: HomeC
 
   /** Asks the home how far the streams are; needed if the previous agent of this node was killed. */
   async function askHome(): Promise<void> {
-    const there = await positionsAtHome(spec, link);
+    const there = await ask(link, spec.home, positionsCall, { job: spec.id }).catch((error: unknown) => {
+      if (!(error instanceof FarmError && error.code === 'job.unknown')) throw error;
+      return undefined;
+    });
     const noted = streams.positions();
     if (there?.input !== undefined) {
       for (const channel of ['output', 'errors', 'events'] as const) endpoint.sending(channel).goOnAt(there[channel] ?? 0);
@@ -87,16 +78,9 @@ export function homeConnection(streams: JobStreams, { link, log, begins }: HomeC
     streams.isSure = true;
     const { output, errors, input } = streams.confirmed();
     const lost = Math.max(0, noted.output - endpoint.sending('output').end) + Math.max(0, noted.errors - endpoint.sending('errors').end);
-    log('warn', 'job.doubtful', {
-      job: spec.id,
-      home: spec.home,
-      known: there !== undefined && there.input === undefined ? 'here' : 'there',
-      input,
-      output,
-      errors,
-      lost,
-    });
-    streams.delivery.progress();
+    const known = there !== undefined && there.input === undefined ? 'here' : 'there';
+    log('warn', 'job.doubtful', { job: spec.id, home: spec.home, known, input, output, errors, lost });
+    streams.progress();
   }
 
   function unusedOf(channel: 'input' | 'control'): { readonly from: number; readonly bytes: string } {
@@ -104,5 +88,5 @@ export function homeConnection(streams: JobStreams, { link, log, begins }: HomeC
     return { from: endpoint.receiving(channel).received - bytes.length, bytes: bytes.toString('base64') };
   }
 
-  return { open, openLater, stop: () => clearTimeout(timer) };
+  return { open, openLater, stop: (): void => clearTimeout(timer) };
 }

@@ -1,14 +1,14 @@
 // Carries the streams of a job at its home, between the FIFOs of the deputy and the job, wherever the job runs.
 // The deputy is the mosrun process that the user started: it prints the job's output and reads the job's input.
+
 import type { Duplex, Readable, Writable } from 'node:stream';
-import { setImmediate } from 'node:timers/promises';
 import { FarmError } from '../../base/errors.ts';
 import type { EndpointState, HomeStreamsState } from '../job/kept-streams.ts';
 import type { StreamPositions } from '../messages/luggage.ts';
 import { encodeStreamFrame } from '../messages/stream-frames.ts';
 import { type Control, type Ended, type JobEvent, readJobEvent, type StreamsHeader } from '../messages/streams.ts';
 import { Endpoint, type EndpointOptions } from './endpoint.ts';
-import { atomicBytes } from './pipes.ts';
+import { atomicBytes, readAll } from './pipes.ts';
 import { encodeLine, lineReader } from './text-lines.ts';
 import { writeAndWait } from './write-and-wait.ts';
 
@@ -21,30 +21,7 @@ export interface DeputyPipes {
   readonly errors: Writable | undefined;
 }
 
-export interface HomeStreams {
-  /** Goes on over a connection that the job's node has opened. */
-  connect(stream: Duplex, header: StreamsHeader): void;
-  control(order: Control): void;
-  /** True if the job has connected since this agent began. */
-  readonly hasConnected: boolean;
-  /** True if the job has ended and all its output has arrived here; the deputy may still have to take some of it. */
-  readonly isComplete: boolean;
-  /** Keeps the input and the orders from these offsets on, for a job that may go back to a checkpoint. `undefined`: from the first byte that is still kept. */
-  keep(from: { readonly input: number; readonly control: number } | undefined): void;
-  /** Returns the offsets at which a job goes on whose node does not know them. Undefined if the job has not connected with this home yet. */
-  positions(): StreamPositions | undefined;
-  /** Returns true if this home still has all bytes that a job at these offsets needs. */
-  canFollow(header: StreamsHeader): boolean;
-  /** Ends the connection. The FIFOs stay open. */
-  close(): void;
-  /** Takes over the state that the previous agent left; called before the job connects. */
-  goOn(state: HomeStreamsState): void;
-  /**
-   * Ends the streams for this agent, and returns their state for the next one. `unread` closes the FIFOs, and returns the bytes that lie in the FIFO of the
-   * input.
-   */
-  leave(unread: () => Buffer): Promise<HomeStreamsState>;
-}
+export type HomeStreams = ReturnType<typeof homeStreams>;
 
 export interface HomeStreamsOptions {
   readonly pipes: DeputyPipes;
@@ -55,14 +32,13 @@ export interface HomeStreamsOptions {
   readonly onFault: (why: string) => void;
 }
 
-export function homeStreams({ pipes, onStopped, onEnded, onFault }: HomeStreamsOptions): HomeStreams {
+export function homeStreams({ pipes, onStopped, onEnded, onFault }: HomeStreamsOptions) {
   let endpoint: Endpoint | undefined;
   let ended: Ended | undefined;
   let inputEnded = false;
   /** Input that the previous agent had read and not sent: it goes before everything that is read now. */
   let early: Buffer = Buffer.alloc(0);
   let inputGone = false;
-  let hasConnected = false;
   const orders: Control[] = [];
   /** Channels whose end has not arrived yet. */
   const openOutputs = new Set<'output' | 'errors'>(['output', 'errors']);
@@ -81,7 +57,7 @@ export function homeStreams({ pipes, onStopped, onEnded, onFault }: HomeStreamsO
       receives: {
         output: { from: at.output, sink: (bytes) => writeAndWait(outputs.output, bytes), onEnd: () => endOutput('output'), piece: atomicBytes },
         errors: { from: at.errors, sink: (bytes) => writeAndWait(outputs.errors, bytes), onEnd: () => endOutput('errors'), piece: atomicBytes },
-        events: { from: at.events, sink: lineReader(readJobEvent, handle), onEnd: () => {} },
+        events: { from: at.events, sink: lineReader(readJobEvent, handle) },
       },
       onRoom: pull,
       onGone(channel) {
@@ -89,8 +65,6 @@ export function homeStreams({ pipes, onStopped, onEnded, onFault }: HomeStreamsO
         inputGone = true; // whoever writes into the deputy's input shall notice
         pipes.input.destroy();
       },
-      onUnknown: () => {},
-      onProgress: () => {},
       onLost(why) {
         if (why !== undefined) onFault(why);
       },
@@ -105,11 +79,7 @@ export function homeStreams({ pipes, onStopped, onEnded, onFault }: HomeStreamsO
     if (endpoint === undefined || inputGone) return;
     if (early.length > 0) endpoint.give('input', early);
     early = Buffer.alloc(0);
-    while (endpoint.sending('input').room > 0) {
-      const chunk: Buffer | null = pipes.input.read();
-      if (chunk === null) break;
-      endpoint.give('input', chunk);
-    }
+    endpoint.fill('input', pipes.input);
     if (pipes.input.readableEnded) endInput();
   }
 
@@ -138,8 +108,8 @@ export function homeStreams({ pipes, onStopped, onEnded, onFault }: HomeStreamsO
   }
 
   return {
-    connect(stream, header) {
-      hasConnected = true;
+    /** Goes on over a connection that the job's node has opened. */
+    connect(stream: Duplex, header: StreamsHeader): void {
       if (endpoint === undefined) {
         endpoint = newEndpoint(header);
         for (const channel of ['input', 'control'] as const) endpoint.give(channel, Buffer.from(header.unused[channel], 'base64'));
@@ -149,15 +119,17 @@ export function homeStreams({ pipes, onStopped, onEnded, onFault }: HomeStreamsO
       endInput();
       for (const order of orders.splice(0)) endpoint.give('control', encodeLine(order));
     },
-    control(order) {
+    control(order: Control): void {
       if (endpoint === undefined) orders.push(order);
       else endpoint.give('control', encodeLine(order));
     },
-    keep(from) {
+    /** Keeps the input and the orders from these offsets on, for a job that may go back to a checkpoint. `undefined`: from the first byte that is still kept. */
+    keep(from: { readonly input: number; readonly control: number } | undefined): void {
       if (endpoint === undefined) throw new FarmError('job.starting', 'the job is not connected with its home yet', 'say it again in a second');
       for (const channel of ['input', 'control'] as const) endpoint.sending(channel).hold(from?.[channel] ?? 0);
     },
-    positions() {
+    /** Returns the offsets at which a job goes on whose node does not know them. Undefined if the job has not connected with this home yet. */
+    positions(): StreamPositions | undefined {
       const from = endpoint;
       if (from === undefined) return undefined;
       const used = (channel: 'input' | 'control') => from.sending(channel).used;
@@ -165,18 +137,20 @@ export function homeStreams({ pipes, onStopped, onEnded, onFault }: HomeStreamsO
       const [input, control] = [used('input'), used('control')];
       return { input, control, inputEnded: false, output: received('output'), errors: received('errors'), events: received('events') };
     },
-    canFollow: ({ at }) => endpoint === undefined || (['input', 'control'] as const).every((channel) => endpoint?.sending(channel).reaches(at[channel])),
-    get hasConnected() {
-      return hasConnected;
-    },
-    get isComplete() {
+    /** Returns true if this home still has all bytes that a job at these offsets needs. */
+    canFollow: ({ at }: StreamsHeader): boolean =>
+      endpoint === undefined || (['input', 'control'] as const).every((channel) => endpoint?.sending(channel).reaches(at[channel])),
+    /** True if the job has ended and all its output has arrived here; the deputy may still have to take some of it. */
+    get isComplete(): boolean {
       const isHere = (channel: 'output' | 'errors') => endpoint !== undefined && endpoint.receiving(channel).end === endpoint.receiving(channel).received;
       return ended !== undefined && [...openOutputs].every(isHere);
     },
-    close() {
+    /** Ends the connection. The FIFOs stay open. */
+    close(): void {
       endpoint?.drop();
     },
-    goOn(state) {
+    /** Takes over the state that the previous agent left; called before the job connects. */
+    goOn(state: HomeStreamsState): void {
       ({ ended } = state);
       orders.unshift(...state.orders);
       early = state.input;
@@ -187,11 +161,13 @@ export function homeStreams({ pipes, onStopped, onEnded, onFault }: HomeStreamsO
       endpoint.unpause();
       pull();
     },
-    async leave(unread) {
-      endpoint?.pause();
-      for (let turn = 0; turn < 2; turn += 1) await setImmediate(); // writes that are finished by now are counted in these turns of the event loop
-      const taken = [early];
-      if (!inputGone) for (let chunk: Buffer | null = pipes.input.read(); chunk !== null; chunk = pipes.input.read()) taken.push(chunk);
+    /**
+     * Ends the streams for this agent, and returns their state for the next one. `unread` closes the FIFOs, and returns the bytes that lie in the FIFO of the
+     * input.
+     */
+    async leave(unread: () => Buffer): Promise<HomeStreamsState> {
+      await endpoint?.quiet();
+      const taken = inputGone ? [early] : [early, readAll(pipes.input)];
       const state = { endpoint: endpoint?.state(), orders, ended };
       endpoint?.drop();
       endpoint = undefined;

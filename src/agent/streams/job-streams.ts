@@ -1,10 +1,11 @@
 // Holds the state that the parts of a job's streams share at the node where the job runs.
-import type { RunningJob } from '../job/types.ts';
+
+import { FarmError } from '../../base/errors.ts';
+import type { Attach, RunningJob } from '../job/types.ts';
 import type { StreamPositions } from '../messages/luggage.ts';
 import type { Channel } from '../messages/stream-frames.ts';
-import { type Delivery, deliveryOf } from './delivery.ts';
-import { Endpoint, type EndpointOptions } from './endpoint.ts';
-import type { StreamsBegin } from './taken-up.ts';
+import type { EndpointOptions } from './endpoint.ts';
+import { Endpoint } from './endpoint.ts';
 
 /**
  * `running`: bytes flow. `detached`: the job is frozen for a move, and its streams go on at the next node. `over`: this node has nothing more to send or to
@@ -12,33 +13,35 @@ import type { StreamsBegin } from './taken-up.ts';
  */
 type Stage = 'running' | 'detached' | 'over';
 
+const nowhere: StreamPositions = { input: 0, inputEnded: false, output: 0, errors: 0 };
+
 export class JobStreams {
   readonly job: RunningJob;
   readonly endpoint: Endpoint;
-  readonly delivery: Delivery;
-  private stage: Stage = 'running';
+  stage: Stage = 'running';
   /** True once the home has said that the job's input ends. */
   inputEnded: boolean;
   /** True once all processes of the job are gone. */
   jobEnded = false;
   /** False while only the home knows how far the streams are, because the previous agent of this node was killed. */
   isSure: boolean;
+  /** Called when the home has acknowledged something. */
+  progress = (): void => {};
 
-  constructor(job: RunningJob, { at, before, isSure }: StreamsBegin, options: EndpointOptions) {
+  /** An agent that ended in order has kept the whole state of the streams. An agent that was killed has left only a note, and the job's home has newer numbers. */
+  constructor(job: RunningJob, from: Parameters<Attach>[1], optionsAt: (at: StreamPositions) => EndpointOptions) {
+    const left = from === 'found' ? job.notes.left() : undefined;
+    const before = left?.kind === 'whole' ? left.state : undefined;
+    const at = (from === 'found' ? left?.kind === 'noted' && left.at : from) || nowhere;
     this.job = job;
-    this.inputEnded = at.inputEnded;
-    this.isSure = isSure;
-    this.delivery = deliveryOf(job.spec);
-    this.endpoint = new Endpoint(options, before);
+    this.inputEnded = before?.receives.input?.isEnded ?? at.inputEnded;
+    this.isSure = before?.isSure ?? from !== 'found';
+    this.endpoint = new Endpoint(optionsAt(at), before);
   }
 
   /** A method, because TypeScript would assume that a property stays the same during an `await`. */
   isIn(stage: Stage): boolean {
     return this.stage === stage;
-  }
-
-  enter(stage: Stage): void {
-    this.stage = stage;
   }
 
   /** Returns how far each stream is, without bytes that are still on their way to the job or to its home. */
@@ -58,5 +61,17 @@ export class JobStreams {
   /** Writes the positions down for the next agent, in case this agent is killed. */
   note(): void {
     this.job.notes.note(() => this.positions());
+  }
+
+  /** Settles when the home has made `isThere` true. Throws `FarmError` `job.streams` after `patience` milliseconds. Only one call may wait at a time. */
+  async until(isThere: () => boolean, patience: number): Promise<void> {
+    if (isThere()) return;
+    const { id, home } = this.job.spec;
+    let late: NodeJS.Timeout | undefined;
+    await new Promise<void>((resolve, reject) => {
+      const why = `the job ${id} cannot move now: its home, node ${home}, does not take what it has written`;
+      late = setTimeout(() => reject(new FarmError('job.streams', why, 'is its home reachable? mosctl status')), patience);
+      this.progress = () => isThere() && resolve();
+    }).finally(() => clearTimeout(late));
   }
 }

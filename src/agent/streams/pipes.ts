@@ -51,6 +51,13 @@ export function lyingIn(pid: number, fd: number): Buffer {
   }
 }
 
+/** Takes all bytes that a stream has read so far. */
+export function readAll(stream: Readable): Buffer {
+  const taken: Buffer[] = [];
+  for (let chunk: Buffer | null = stream.read(); chunk !== null; chunk = stream.read()) taken.push(chunk);
+  return Buffer.concat(taken);
+}
+
 /** Largest write that a pipe takes whole or not at all (pipe(7), PIPE_BUF). In such pieces it is never in doubt how much a pipe has got. */
 export const atomicBytes = 4096;
 
@@ -237,12 +244,10 @@ export class OutputPipe extends Readable {
    * the next agent.
    */
   letBe(): Buffer {
-    const taken: Buffer[] = [];
-    for (let chunk: Buffer | null = this.read(); chunk !== null; chunk = this.read()) taken.push(chunk);
-    this.socket?.removeAllListeners('data');
-    for (let chunk: Buffer | null = this.socket?.read() ?? null; chunk !== null; chunk = this.socket?.read() ?? null) taken.push(chunk);
+    const taken = readAll(this);
+    const more = this.socket === undefined ? nothing : readAll(this.socket.removeAllListeners('data'));
     this.leave();
-    return Buffer.concat(taken);
+    return Buffer.concat([taken, more]);
   }
 
   /** Closes the pipe without emitting `end`: the job and its output go on without this stream. */

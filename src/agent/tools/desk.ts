@@ -79,7 +79,7 @@ export function openDesk(tree: Tree, log: Log, directory = '/run/farm-agent/tool
 
   const found = (pid: string): void => void take(pid).catch((error: unknown) => log('warn', 'tool.refused', { file: directory, reason: sentence(error) }));
   makeDeputiesDirectory(directory);
-  const unwatch = watchDeputies(directory, { found, look() {}, log });
+  const unwatch = watchDeputies(directory, log, found);
   return () => {
     isClosed = true;
     unwatch();

@@ -69,7 +69,7 @@ export type MoveEffect =
   | { readonly kind: 'transfer' | 'keep' | 'discard'; readonly to: number; readonly job: string }
   /** Effects at the target: run the image; throw it away. */
   | { readonly kind: 'run' | 'drop'; readonly from: number; readonly job: string }
-  /** The other node is gone, and only our frozen copy is known: the policy for lost nodes decides whether to kill the job or to run it from that copy. */
+  /** The other node is gone, and only our frozen copy is known: the job runs from that copy. */
   | { readonly kind: 'orphaned'; readonly node: number; readonly job: string };
 
 export interface Moved {
@@ -239,7 +239,8 @@ function gone(moves: Moves, node: number, now: number): Moved {
   return { moves: withOut({ ...over, refused }, node, undefined), effects };
 }
 
-function pending({ state }: Incoming): boolean {
+/** Returns true for a job that is still on its way in. */
+export function pending({ state }: Incoming): boolean {
   return state === 'granted' || state === 'begun' || state === 'stored';
 }
 

@@ -1,8 +1,10 @@
 // Tests where jobs begin that are started at once, before the loads of the nodes show any of them.
+
 import { expect, test } from 'vitest';
-import { type Placer, placer } from '../../../src/agent/balancing/place.ts';
+import { placer } from '../../../src/agent/balancing/place.ts';
 import { noWishes } from '../../../src/agent/messages/luggage.ts';
 import type { Own } from '../../../src/cluster/balancing/balance.ts';
+import { nothingUnderWay } from '../../../src/cluster/balancing/balance.ts';
 import type { Job } from '../../../src/cluster/balancing/job.ts';
 import { ratesFirst } from '../../../src/cluster/balancing/move-time.ts';
 import type { NodeView } from '../../../src/cluster/balancing/node-view.ts';
@@ -18,7 +20,7 @@ const begun: Job = {
   ...{ locked: false, cantMove: [], allowed: undefined, recalled: false },
 };
 
-function jobs(place: Placer['place'], count: number, first = 100): readonly number[] {
+function jobs(place: ReturnType<typeof placer>, count: number, first = 100): readonly number[] {
   return Array.from({ length: count }, (_, index) => place(jobSpec(1, first + index), noWishes));
 }
 
@@ -26,10 +28,13 @@ function counted(nodes: readonly number[]): readonly number[] {
   return [1, 2, 3].map((node) => nodes.filter((each) => each === node).length);
 }
 
-function node(): { readonly timers: VirtualTimers; readonly running: Job[]; readonly place: Placer['place'] } {
+function node(): { readonly timers: VirtualTimers; readonly running: Job[]; readonly place: ReturnType<typeof placer> } {
   const timers = new VirtualTimers();
   const running: Job[] = [];
-  const { place } = placer({ self: 1, views: () => [view(2), view(3)], own: () => own, ruleJobs: () => running, now: () => timers.now(), timers });
+  const place = placer(
+    { self: 1, now: () => timers.now() },
+    { views: () => [view(2), view(3)], own: () => own, jobs: () => running, underWay: () => nothingUnderWay },
+  );
   return { timers, running, place };
 }
 

@@ -1,5 +1,7 @@
 // Tests when the balancer adopts a plain process, with the real rules.
+
 import { expect, test } from 'vitest';
+import type { Scene } from '../../../src/agent/balancing/own.ts';
 import { plainMoves } from '../../../src/agent/balancing/plain-moves.ts';
 import { nothingUnderWay } from '../../../src/cluster/balancing/balance.ts';
 import type { Job } from '../../../src/cluster/balancing/job.ts';
@@ -15,12 +17,12 @@ function adoptedOf(count: number, more: Partial<Job> = {}, own = {}): readonly n
     const past = { used: 5000, since: Number.NEGATIVE_INFINITY, moves: 0, left: [], dirtyRate: 0, traffic: { node: 1, ratio: 0 }, recalled: false };
     return { id: `1-${100 + index}-7`, home: 1, cpu: 1, memory: 2 ** 20, ...past, locked: false, cantMove: [], allowed: undefined, ...more };
   });
-  const moves = plainMoves({
-    plain: { candidates: () => loops, adopt: (pid) => new Promise(() => asked.push(pid)) },
+  const scene: Scene = {
     own: () => ({ id: 1, flags: noFlags, cpus: 1, speed: 10_000, background: count, memory, memoryPressure: 0, rates: ratesFirst, ...own }),
     views: () => [2, 3].map((id) => ({ id, age: 0, flags: noFlags, speed: 10_000, cpus: 1, load: 0, memory })),
-    ...{ ruleJobs: () => [], underWay: () => nothingUnderWay, now: () => 0, adopted() {} },
-  });
+    ...{ jobs: () => [], underWay: () => nothingUnderWay },
+  };
+  const moves = plainMoves({ now: () => 0 }, { candidates: () => loops, adopt: (pid) => new Promise(() => asked.push(pid)) }, scene, async () => {});
   for (let round = 0; round < 5; round += 1) moves.round();
   return asked;
 }

@@ -1,17 +1,19 @@
 // Tests checkpoints of running jobs: what prevents one, and that a failure harms neither job nor older checkpoints.
+
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { checkpointMaker } from '../../../src/agent/checkpoints/making.ts';
 import { openStore, type Store } from '../../../src/agent/checkpoints/store.ts';
-import { type HostedJobs, hostedFrom } from '../../../src/agent/job/hosted.ts';
+import type { Hosted } from '../../../src/agent/job/hosted.ts';
+import { hostedFrom } from '../../../src/agent/job/hosted.ts';
 import type { Attached, RunningJob } from '../../../src/agent/job/types.ts';
 import { noWishes } from '../../../src/agent/messages/luggage.ts';
 import { FarmError } from '../../../src/base/errors.ts';
 import { FakeEngine, FakeWorld, fakeAttach, jobSpec } from '../../support/fake-engine.ts';
 import { FakeLinks } from '../../support/fake-links.ts';
-import { versions } from '../../support/moves-world.ts';
+import { fakeNode } from '../../support/fake-node.ts';
 
 const minute = 60_000;
 const spec = jobSpec(1, 100);
@@ -19,7 +21,7 @@ const spec = jobSpec(1, 100);
 let directory: string;
 let store: Store;
 let world: FakeWorld;
-let jobs: HostedJobs;
+let jobs: Map<string, Hosted>;
 let kept: unknown[];
 let events: string[];
 let time: number;
@@ -41,12 +43,11 @@ async function maker(job: Partial<RunningJob> = {}, attached: Partial<Attached> 
   const streams = { ...fakeAttach(running, undefined), standing: () => positions, ...attached };
   const luggage = { moves: 0, used: 0, cpu: 1, dirtyRate: 0, left: [], wishes: { ...noWishes, checkpoint: 1 }, recalled: false };
   jobs.set(spec.id, hostedFrom({ ...running, checkpoint: standing, ...job }, streams, luggage, time));
-  return checkpointMaker({
-    ...{ self: 2, store, jobs, link: links.of(2), versions, now: () => time, wall: () => 1_700_000_000_000, changed() {} },
-    log: (_level, event) => void events.push(event),
-  });
+  const node = fakeNode(2, { link: links.of(2), now: () => time, log: (_level, event) => void events.push(event) });
+  return checkpointMaker(node, { jobs }, store);
 }
 
+const hosted = (): Hosted => jobs.get(spec.id) ?? expect.unreachable();
 const state = () => jobs.get(spec.id)?.checkpoint;
 
 describe('a job with -A 1', () => {
@@ -59,7 +60,7 @@ describe('a job with -A 1', () => {
     ]);
     expect(kept[0]).toEqual({ job: spec.id, life: 0 });
     expect(kept.at(-1)).toMatchObject({ job: spec.id, from: { input: 3, control: 0 }, made: { number: 3 } });
-    expect(state()).toMatchObject({ failure: undefined, last: { number: 3 } });
+    expect(state()).toEqual({ lastAt: 3 * minute, triedAt: 3 * minute, isBusy: false, isMade: true });
   });
 
   test.each<[string, Partial<RunningJob>, Partial<Attached>, RegExp]>([
@@ -79,9 +80,9 @@ describe('a job with -A 1', () => {
 
   test('the last good checkpoint is kept when the disk is full', async () => {
     const { make } = await maker();
-    await make(spec.id);
-    Object.assign(jobs.get(spec.id) ?? {}, { memory: Number.MAX_SAFE_INTEGER });
-    await expect(make(spec.id)).rejects.toMatchObject({ code: 'checkpoint.full' });
+    await make(hosted());
+    Object.assign(hosted(), { memory: Number.MAX_SAFE_INTEGER });
+    await expect(make(hosted())).rejects.toMatchObject({ code: 'checkpoint.full' });
     expect((await store.checkpoints(spec.id)).map(({ number }) => number)).toEqual([1]);
   });
 
@@ -91,23 +92,23 @@ describe('a job with -A 1', () => {
       { checkpoint: () => Promise.reject(new FarmError('job.immovable', 'no')) },
       { pause: () => void calls.push('pause'), unpause: () => void calls.push('unpause') },
     );
-    await expect(make(spec.id)).rejects.toThrow('no');
+    await expect(make(hosted())).rejects.toThrow('no');
     expect(calls).toEqual(['pause', 'unpause']);
   });
 
   test('a job gets no checkpoint while it moves', async () => {
     const { make, round } = await maker();
-    Object.assign(jobs.get(spec.id) ?? {}, { goingTo: 3 });
+    Object.assign(hosted(), { goingTo: 3 });
     time = 2 * minute;
     await round();
-    await expect(make(spec.id)).rejects.toMatchObject({ code: 'job.moving' });
+    await expect(make(hosted())).rejects.toMatchObject({ code: 'job.moving' });
     expect(kept).toEqual([]);
   });
 });
 
 test('a copy of a job that another node has claimed is ended', async () => {
   const { make, round } = await maker();
-  await make(spec.id);
+  await make(hosted());
   await store.claim(spec.id, { ...spec, id: '3-7-8', home: 3, deputy: 7, life: 1, origin: spec.id });
   time = 11_000;
   await round();

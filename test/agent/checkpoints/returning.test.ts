@@ -1,19 +1,26 @@
 // Tests that lost jobs are made again, by their home or by a new one, and only once, whoever tries and whatever fails.
+
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { orphanRestorer } from '../../../src/agent/checkpoints/orphans.ts';
-import { type Restoring, restorer } from '../../../src/agent/checkpoints/restoring.ts';
-import { type Returning, returner } from '../../../src/agent/checkpoints/returning.ts';
+import { restorer } from '../../../src/agent/checkpoints/restoring.ts';
+import { returner } from '../../../src/agent/checkpoints/returning.ts';
 import { openStore, type Store } from '../../../src/agent/checkpoints/store.ts';
-import type { HomeJob } from '../../../src/agent/home/home-table.ts';
+import type { Caller } from '../../../src/agent/home/caller.ts';
+import type { HomeJob, HomeTable } from '../../../src/agent/home/home-table.ts';
+import { openHomeTable } from '../../../src/agent/home/home-table.ts';
+import type { ThisNode } from '../../../src/agent/job/this-node.ts';
+import { answer } from '../../../src/agent/link/link.ts';
 import type { JobSpec } from '../../../src/agent/messages/job-spec.ts';
+import { holdsCall } from '../../../src/agent/messages/jobs.ts';
 import { noWishes, type Versions } from '../../../src/agent/messages/luggage.ts';
 import { FarmError } from '../../../src/base/errors.ts';
-import { FakeEngine, FakeWorld, fakeAttach, jobSpec } from '../../support/fake-engine.ts';
+import { FakeWorld, jobSpec } from '../../support/fake-engine.ts';
 import { FakeLinks } from '../../support/fake-links.ts';
-import { versions } from '../../support/moves-world.ts';
+import { fakeHosting, fakeNode, versions } from '../../support/fake-node.ts';
+import { settle } from '../../support/virtual-timers.ts';
 
 const home = 1;
 const first = jobSpec(home, 100, { image: versions.image });
@@ -24,7 +31,8 @@ let directory: string;
 let store: Store;
 let links: FakeLinks;
 let world: FakeWorld;
-let jobs: Map<string, HomeJob>;
+let table: HomeTable;
+let homes: string;
 let given: string[];
 let events: string[];
 let waits: (() => void)[];
@@ -34,49 +42,52 @@ let nodes: readonly number[];
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'farm-returning-'));
   store = openStore(() => Promise.resolve(directory));
-  [links, world, jobs, given, events, waits, bad] = [new FakeLinks(), new FakeWorld(), new Map(), [], [], [], new Map()];
+  [links, world, given, events, waits, bad] = [new FakeLinks(), new FakeWorld(), [], [], [], new Map()];
   nodes = [1, 2, 3, 4];
-  jobs.set(first.id, { spec: first, options: luggage.wishes, node: 2, moves: 0, state: 'running', began: 0, since: 0, checkpoint: 'kept' });
+  homes = mkdtempSync(join(tmpdir(), 'farm-homes-'));
+  table = openHomeTable(fakeNode(home), homes);
+  table.enter(first, luggage.wishes, 2, 'kept');
 });
-afterEach(() => rmSync(directory, { recursive: true }));
+
+afterEach(() => {
+  for (const each of [directory, homes]) rmSync(each, { recursive: true });
+});
 
 const others = (self: number) => nodes.filter((node) => node !== self && !links.down.has(node));
 const log = (_level: string, event: string): void => void events.push(event);
 
-function restorerAt(node: number): Restoring {
-  links
-    .of(node)
-    .answer('job.holds', (_from, body) => Promise.resolve({ holds: world.running.get((body as { readonly job: string }).job) === node ? 'runs' : 'none' }));
-  return restorer({
-    ...{ self: node, store, engine: new FakeEngine(world, node), link: links.of(node), attach: fakeAttach, others: () => others(node), log },
-    versions: { ...versions, ...bad.get(node) },
-    ...{ take() {}, admit() {}, isOwn: () => false },
-  });
+function nodeAt(self: number): ThisNode {
+  const after: ThisNode['after'] = (_milliseconds, run) => {
+    waits.push(run);
+    return () => {};
+  };
+  return fakeNode(self, { link: links.of(self), versions: { ...versions, ...bad.get(self) }, others: () => others(self), after, log });
 }
 
-function homeReturner(best: number): Returning {
+/** Returns a function that does what mosrun -R does at that node, and returns the job's new specification. */
+function restorerAt(self: number): (old: string, caller?: Partial<Caller>) => Promise<JobSpec | undefined> {
+  const node = nodeAt(self);
+  answer(node.link, holdsCall, (_from, { job: id }) => ({ holds: world.running.get(id) === self ? 'runs' : 'none' }) as const);
+  const restore = restorer(node, fakeHosting(node, world), store, () => false);
+  return async (old, caller = {}) => {
+    let made: JobSpec | undefined;
+    await restore(old, { id: `${self}-50-60`, caller: { uid: first.uid, pid: 50, ...caller } as Caller, streams: 'merged' }, (spec) => {
+      made = spec;
+    });
+    return made;
+  };
+}
+
+function homeReturner(best: number): ReturnType<typeof returner> {
   for (const node of nodes) restorerAt(node);
-  return returner({
-    ...{ self: home, store, link: links.of(home), others: () => others(home), place: () => best, log },
-    after: (_ms, run) => void waits.push(run),
-    deputies: () => ({
-      jobs,
-      lives: (id: string, spec: JobSpec, node: number) => void jobs.set(id, { ...job(id), spec, node }),
-      keep() {},
-      giveUp: (id: string, why: string) => {
-        given.push(why);
-        jobs.delete(id);
-      },
-      discard: () => Promise.resolve(),
-    }),
-  });
+  const giveUp = (id: string, why: string): void => {
+    given.push(why);
+    table.remove(id);
+  };
+  return returner(nodeAt(home), { table, giveUp, streamsOf: () => expect.unreachable() }, store, () => best);
 }
 
-function job(id: string): HomeJob {
-  const found = jobs.get(id);
-  if (found === undefined) throw new Error(`no job ${id}`);
-  return found;
-}
+const job = (id: string): HomeJob => table.get(id);
 
 async function checkpointed(): Promise<void> {
   const draft = await store.begin(first.id, 1000);
@@ -84,9 +95,9 @@ async function checkpointed(): Promise<void> {
 }
 
 /** Loses the node of the job, and lets everything happen that follows. */
-async function lose(returns: Returning): Promise<void> {
+async function lose(returning: ReturnType<typeof returner>): Promise<void> {
   links.down.add(2);
-  expect(returns.lost(job(first.id))).toBe(true);
+  expect(returning.returns(job(first.id))).toBe(true);
   for (const run of waits.splice(0)) run();
   for (let turn = 0; turn < 200 && given.length === 0 && world.running.size === 0; turn += 1) await new Promise((resolve) => setTimeout(resolve, 2));
   await new Promise((resolve) => setTimeout(resolve, 20));
@@ -141,16 +152,25 @@ describe('when the node of a job is lost', () => {
 
   test('a home gives up a lost job that another node has claimed meanwhile', async () => {
     await checkpointed();
-    const returns = homeReturner(3);
+    const returning = homeReturner(3);
     await store.claim(first.id, { ...first, id: '4-5-6', home: 4, deputy: 5, life: 1, origin: first.id });
-    await lose(returns);
+    await lose(returning);
     expect(given).toEqual(['another node has made this job again']);
     expect(world.running.size).toBe(0);
   });
 
+  test('a job of which something is heard while its home waits is not made again', async () => {
+    await checkpointed();
+    const returning = homeReturner(3);
+    expect([returning.returns(job(first.id)), returning.returns(job(first.id)), waits.length]).toEqual([true, true, 1]);
+    job(first.id).heardAt += 1;
+    await waits[0]?.();
+    expect([world.running.size, given, job(first.id).spec.life]).toEqual([0, [], undefined]);
+  });
+
   test('a home does not make a job again that neither has nor wants checkpoints', () => {
     const { checkpoint: _, ...bare } = job(first.id);
-    expect(homeReturner(3).lost({ ...bare, options: noWishes })).toBe(false);
+    expect(homeReturner(3).returns({ ...bare, options: noWishes })).toBe(false);
   });
 });
 
@@ -166,9 +186,9 @@ describe('farm job restart', () => {
 
   test('farm job restart takes a job back to its checkpoint, on the node that is named', async () => {
     await checkpointed();
-    const returns = homeReturner(3);
+    const returning = homeReturner(3);
     running();
-    expect(await returns.back(first.id, 4)).toBe(4);
+    expect(await returning.back(first.id, 4)).toBe(4);
     expect([...world.running]).toEqual([[first.id, 4]]);
     expect(world.faults).toEqual([]);
   });
@@ -176,38 +196,38 @@ describe('farm job restart', () => {
   test('farm job restart ends nothing if the named node cannot restore the job', async () => {
     await checkpointed();
     bad.set(4, { criu: '9' });
-    const returns = homeReturner(3);
+    const returning = homeReturner(3);
     running();
-    await expect(returns.back(first.id, 4)).rejects.toMatchObject({ code: 'checkpoint.version' });
+    await expect(returning.back(first.id, 4)).rejects.toMatchObject({ code: 'checkpoint.version' });
     expect([...world.running]).toEqual([[first.id, 2]]);
     expect(given).toEqual([]);
   });
 
   test('farm job restart goes on elsewhere if the named node fails after all', async () => {
     await checkpointed();
-    const returns = homeReturner(3);
+    const returning = homeReturner(3);
     running();
     world.begin = (id, node) => {
       if (node === 4) throw new FarmError('job.unrestorable', 'criu refuses');
       world.running.set(id, node);
     };
-    expect(await returns.back(first.id, 4)).toBe(3);
+    expect(await returning.back(first.id, 4)).toBe(3);
     expect(given).toEqual([]);
   });
 
   test('farm job restart ends nothing if the disk has no room for the claim of the next life', async () => {
     await checkpointed();
-    const returns = homeReturner(3);
+    const returning = homeReturner(3);
     running();
     store.claim = () => Promise.reject(new Error('ENOSPC: no space left on device'));
-    await expect(returns.back(first.id, undefined)).rejects.toThrow('ENOSPC');
+    await expect(returning.back(first.id, undefined)).rejects.toThrow('ENOSPC');
     expect([...world.running]).toEqual([[first.id, 2]]);
     expect(given).toEqual([]);
   });
 
   test('farm job restart leaves a job alone whose node does not answer', async () => {
     await checkpointed();
-    const returns = homeReturner(3);
+    const returning = homeReturner(3);
     running();
     links.fate = (_from, to) => (to === 2 ? 'lost' : 'arrives');
     const claims: unknown[] = [];
@@ -216,29 +236,30 @@ describe('farm job restart', () => {
       claims.push(words);
       return claim(...words);
     };
-    await expect(returns.back(first.id, undefined)).rejects.toMatchObject({ code: 'link.down' });
+    await expect(returning.back(first.id, undefined)).rejects.toMatchObject({ code: 'link.down' });
     expect(claims).toEqual([]); // otherwise that node would end the job at the sight of a later life
     expect([...world.running]).toEqual([[first.id, 2]]);
   });
 
   test('farm job restart leaves nothing of a job that ends by itself meanwhile', async () => {
     await checkpointed();
-    const returns = homeReturner(3);
-    links.of(2).answer('job.discard', () => Promise.resolve(jobs.clear()).then(() => ({})));
-    await expect(returns.back(first.id, undefined)).rejects.toThrow();
+    const returning = homeReturner(3);
+    links.of(2).answer('job.discard', () => Promise.resolve(table.remove(first.id)).then(() => ({})));
+    await expect(returning.back(first.id, undefined)).rejects.toThrow();
     expect(readdirSync(directory)).not.toContain(first.id);
     expect(world.running.size).toBe(0);
   });
 
   test('farm job restart makes a job again though its node is given up meanwhile', async () => {
     await checkpointed();
-    const returns = homeReturner(3);
+    const returning = homeReturner(3);
     links.of(2).answer('job.discard', async () => {
       links.down.add(2);
-      expect(returns.lost(job(first.id))).toBe(true);
+      expect(returning.returns(job(first.id))).toBe(true);
       throw new FarmError('link.down', 'node 2 cannot be reached');
     });
-    await expect(returns.back(first.id, undefined)).rejects.toMatchObject({ code: 'link.down' });
+    await expect(returning.back(first.id, undefined)).rejects.toMatchObject({ code: 'link.down' });
+    expect(returning.returns(job(first.id))).toBe(true); // as the next round says again
     expect(waits).toHaveLength(1);
     waits[0]?.();
     await expect.poll(() => [...world.running.values()]).toEqual([3]);
@@ -246,24 +267,20 @@ describe('farm job restart', () => {
 
   test('farm job restart makes a job again though nobody knows whether the old copy has ended', async () => {
     await checkpointed();
-    const returns = homeReturner(3);
+    const returning = homeReturner(3);
     running();
     links.fate = (_from, to, what) => (to === 2 && what === 'job.discard' ? 'cut' : 'arrives');
-    expect(await returns.back(first.id, undefined)).toBe(3);
+    expect(await returning.back(first.id, undefined)).toBe(3);
     expect(job(first.id)).toMatchObject({ node: 3, spec: { life: 1 } });
   });
 });
 
 describe('when the home of a job is lost', () => {
-  const fresh = (node: number) => ({ id: `${node}-50-60`, caller: { uid: first.uid, pid: 50 }, window: undefined });
-
   test('one of the nodes that try at once makes the job again, and becomes its home', async () => {
     await checkpointed();
     links.down.add(home).add(2);
-    const tries = await Promise.allSettled([3, 4].map((node) => restorerAt(node).again(first.id, fresh(node))));
-    const won = tries.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
-    expect(won).toHaveLength(1);
-    await won[0]?.run();
+    const tries = await Promise.allSettled([3, 4].map((node) => restorerAt(node)(first.id)));
+    expect(tries.filter(({ status }) => status === 'fulfilled')).toHaveLength(1);
     const [[id, node] = []] = [...world.running];
     expect(id).toBe(`${node}-50-60`);
     expect(await store.current(first.id)).toMatchObject({ id, home: node, life: 1, origin: first.id });
@@ -274,52 +291,52 @@ describe('when the home of a job is lost', () => {
     links.down.add(home);
     for (const node of [2, 3]) restorerAt(node);
     world.running.set(first.id, 2);
-    await expect(restorerAt(3).again(first.id, fresh(3))).rejects.toMatchObject({ code: 'job.runs' });
+    await expect(restorerAt(3)(first.id)).rejects.toMatchObject({ code: 'job.runs' });
   });
 
   test('a job without a home is made again only for its user and root', async () => {
     await checkpointed();
     links.down.add(home).add(2);
-    await expect(restorerAt(3).again(first.id, { ...fresh(3), caller: { uid: 4321, pid: 50 } })).rejects.toMatchObject({ code: 'job.others' });
+    await expect(restorerAt(3)(first.id, { uid: 4321 })).rejects.toMatchObject({ code: 'job.others' });
   });
 
   test('a job is made again by its first id or its present one, and a life that failed is free again', async () => {
     await checkpointed();
     links.down.add(home).add(2);
-    const node = restorerAt(3);
+    const { begin } = world;
     world.begin = () => {
       throw new FarmError('job.unrestorable', 'criu refuses');
     };
-    const { run } = await node.again(first.id, fresh(3));
-    await expect(run()).rejects.toThrow('criu refuses');
+    await expect(restorerAt(3)(first.id)).rejects.toThrow('criu refuses');
     expect(events).toContain('checkpoint.bad');
-    expect((await node.again(first.id, fresh(3))).spec.life).toBe(1);
-    expect((await node.again('3-50-60', fresh(4))).spec).toMatchObject({ life: 2, origin: first.id });
+    world.begin = begin;
+    expect((await restorerAt(3)(first.id))?.life).toBe(1);
+    links.down.add(3);
+    expect(await restorerAt(4)('3-50-60')).toMatchObject({ life: 2, origin: first.id });
   });
 
   test('the nodes that are left try one after the other, and not for a home that has come back', async () => {
     await checkpointed();
+    links.down.add(home);
     const adopted: number[] = [];
-    const delays = new Map<number, number>();
-    let alive = [2, 3, 4];
-    const runs: (() => void)[] = [];
+    const turns: { readonly after: number; readonly run: () => void }[] = [];
     for (const self of [2, 3, 4]) {
-      orphanRestorer({
-        ...{ self, store, alive: () => alive, log },
-        adopt: () => Promise.resolve(void adopted.push(self)),
-        after(ms, run) {
-          delays.set(self, ms);
-          runs.push(run);
-        },
-      })(home);
+      const after: ThisNode['after'] = (milliseconds, run) => {
+        turns.push({ after: milliseconds, run });
+        return () => {};
+      };
+      restorerAt(self);
+      orphanRestorer({ ...nodeAt(self), after }, store, async () => void adopted.push(self))(home);
     }
-    for (let turn = 0; turn < 100 && delays.size < 3; turn += 1) await new Promise((resolve) => setTimeout(resolve, 2));
-    expect([...delays.values()].sort((one, other) => one - other)).toEqual([15_000, 35_000, 55_000]);
-    runs[0]?.();
-    await new Promise((resolve) => setTimeout(resolve, 30));
-    alive = [1, 2, 3, 4];
-    runs[1]?.();
-    await new Promise((resolve) => setTimeout(resolve, 30));
+    for (const { run } of turns.splice(0)) run();
+    await expect.poll(() => turns.map(({ after }) => after).sort()).toEqual([0, 20_000, 40_000]);
+    turns[0]?.run();
+    await expect.poll(() => adopted).toHaveLength(1);
+    links.down.delete(home);
+    const looked = vi.spyOn(store, 'current');
+    turns[1]?.run();
+    await looked.mock.results[0]?.value;
+    await settle();
     expect(adopted).toHaveLength(1);
   });
 });

@@ -1,4 +1,5 @@
 // Tests the store of checkpoints on a real file system: whole ones or none, two of each job, one node for each life.
+
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +8,7 @@ import { cannotRestore, checkpointText, readCheckpoint } from '../../../src/agen
 import { openStore, type Store } from '../../../src/agent/checkpoints/store.ts';
 import { noWishes } from '../../../src/agent/messages/luggage.ts';
 import { jobSpec } from '../../support/fake-engine.ts';
-import { versions } from '../../support/moves-world.ts';
+import { versions } from '../../support/fake-node.ts';
 
 const spec = jobSpec(1, 100);
 const key = spec.id;

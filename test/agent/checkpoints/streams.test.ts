@@ -71,7 +71,7 @@ function world() {
     text += chunk.toString('latin1');
   });
   const attach = (node: number, job: RunningJob, from?: StreamPositions): Attached =>
-    attacher({ link: network.link(node), log: () => {}, isStopped: async () => false, unknown: () => {} })(job, from);
+    attacher({ link: network.link(node), log: () => {}, isStopped: async () => false })(job, from);
   return { network, pipes, faults, ends, streams, attach, text: () => text, refused: () => refused };
 }
 

@@ -1,15 +1,20 @@
 // Tests checkpoints of jobs without a home: they go after a week, or become jobs again if the home was booted anew.
+
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { takeUpFormer } from '../../../src/agent/checkpoints/orphans.ts';
+import { orphanRestorer } from '../../../src/agent/checkpoints/orphans.ts';
 import { openStore, type Store } from '../../../src/agent/checkpoints/store.ts';
 import { sweeper, unclaimedFor } from '../../../src/agent/checkpoints/sweeping.ts';
+import { jobIdOf } from '../../../src/agent/home/specification.ts';
+import type { ThisNode } from '../../../src/agent/job/this-node.ts';
+import type { Link } from '../../../src/agent/link/link.ts';
 import { noWishes } from '../../../src/agent/messages/luggage.ts';
 import { FarmError } from '../../../src/base/errors.ts';
 import { jobSpec } from '../../support/fake-engine.ts';
-import { versions } from '../../support/moves-world.ts';
+import { FakeLinks } from '../../support/fake-links.ts';
+import { fakeNode, versions } from '../../support/fake-node.ts';
 
 const luggage = { moves: 1, used: 5, cpu: 1, dirtyRate: 0, left: [], wishes: noWishes, recalled: false, checkpointed: 0 };
 const positions = { input: 1, inputEnded: false, output: 20, errors: 0, control: 0, events: 0 };
@@ -25,8 +30,11 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-async function checkpointed(home: number, age: number): Promise<string> {
-  const spec = jobSpec(home, 100);
+function nodeOf(self: number, others: ThisNode['others'], call: Link['call']): ThisNode {
+  return fakeNode(self, { others, link: { ...new FakeLinks().of(self), call }, log });
+}
+
+async function checkpointed(home: number, age: number, spec = jobSpec(home, 100)): Promise<string> {
   const draft = await store.begin(spec.id, 1000);
   mkdirSync(join(draft.directory, 'images'));
   await draft.publish({ spec, positions, luggage, node: 2, versions, at: 1 });
@@ -50,7 +58,11 @@ describe('checkpoints', () => {
   ])('%s', async (_name, { home, age, own = false, alive = false, says }, stays) => {
     const key = await checkpointed(home, age);
     const call = (): Promise<unknown> => (says === undefined ? Promise.reject(new FarmError('link.down', 'it does not answer')) : Promise.resolve(says));
-    await sweeper({ self: 1, store, isOwn: () => own, others: () => (alive ? [2, home] : [2]), link: { call }, log })();
+    await sweeper(
+      nodeOf(1, () => (alive ? [2, home] : [2]), call),
+      store,
+      () => own,
+    )();
     expect(existsSync(join(directory, key))).toBe(stays);
     expect(events.includes('checkpoint.swept')).toBe(!stays);
   });
@@ -58,8 +70,16 @@ describe('checkpoints', () => {
   test('checkpoints of a living job stay, though another node does not see its home', async () => {
     const key = await checkpointed(3, old);
     const call = (): Promise<unknown> => Promise.reject(new FarmError('link.down', 'it does not answer'));
-    await sweeper({ self: 3, store, isOwn: () => true, others: () => [1], link: { call }, log })();
-    await sweeper({ self: 1, store, isOwn: () => false, others: () => [], link: { call }, log })();
+    await sweeper(
+      nodeOf(3, () => [1], call),
+      store,
+      () => true,
+    )();
+    await sweeper(
+      nodeOf(1, () => [], call),
+      store,
+      () => false,
+    )();
     expect(existsSync(join(directory, key, '1'))).toBe(true);
   });
 
@@ -68,7 +88,15 @@ describe('checkpoints', () => {
     writeFileSync(join(directory, key, 'output'), 'result');
     utimesSync(join(directory, key, 'output'), 1, 1);
     utimesSync(join(directory, key), 1, 1);
-    await sweeper({ self: 1, store, isOwn: () => false, others: () => [], link: { call: () => Promise.reject(new FarmError('link.down', 'x')) }, log })();
+    await sweeper(
+      nodeOf(
+        1,
+        () => [],
+        () => Promise.reject(new FarmError('link.down', 'x')),
+      ),
+      store,
+      () => false,
+    )();
     expect(readdirSync(join(directory, key))).toEqual(['output']);
   });
 });
@@ -77,24 +105,22 @@ describe('a home that was booted anew', () => {
   test('a home that was booted anew makes its former jobs again, once no other node has them, and no jobs of others', async () => {
     const mine = await checkpointed(1, 0);
     await checkpointed(3, 0);
+    await checkpointed(1, 0, jobSpec(1, 101, { id: jobIdOf(1, { pid: 101, start: 5 }) })); // a job of this boot
     const adopted: string[] = [];
     const waits: number[] = [];
     const holds = ['runs', 'none'];
-    const run = (isOfThisBoot: boolean) =>
-      takeUpFormer({
-        ...{ self: 1, store, isOfThisBoot: () => isOfThisBoot, others: () => [2], log },
-        link: { call: async () => ({ holds: holds.shift() ?? 'none' }) },
-        adopt: (_spec, key) => Promise.resolve(void adopted.push(key)),
-        after(milliseconds, act) {
-          waits.push(milliseconds);
-          setImmediate(act);
-        },
-      });
-    run(false);
+    const after: ThisNode['after'] = (milliseconds, act) => {
+      waits.push(milliseconds);
+      const due = setImmediate(act);
+      return () => clearImmediate(due);
+    };
+    const node = nodeOf(
+      1,
+      () => [2],
+      async () => ({ holds: holds.shift() ?? 'none' }),
+    );
+    orphanRestorer({ ...node, after }, store, async ({ id }) => void adopted.push(id))(1);
     await expect.poll(() => adopted).toEqual([mine]);
-    expect(waits).toEqual([20_000, 5000]);
-    run(true);
-    await new Promise((resolve) => setTimeout(resolve, 30));
-    expect(adopted).toEqual([mine]);
+    expect(waits).toEqual([20_000, 0, 5000]);
   });
 });

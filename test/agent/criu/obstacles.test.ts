@@ -1,6 +1,6 @@
 // The reasons for which a job cannot move, from texts that /proc had on a Debian 13 node.
 import { describe, expect, it } from 'vitest';
-import { localMounts, mappedFiles } from '../../../src/agent/criu/look.ts';
+import { mappedFiles } from '../../../src/agent/criu/look.ts';
 import { type JobFacts, obstaclesOf, type ProcessFacts } from '../../../src/agent/criu/obstacles.ts';
 import { parseInetSockets, parseInodes, parseUnixSockets } from '../../../src/agent/criu/sockets.ts';
 
@@ -25,12 +25,12 @@ function codes(change: Partial<ProcessFacts>, job: Partial<JobFacts> = {}): read
     ['5', { kind: 'netlink', words: '', peer: undefined }],
     ['6', { kind: 'packet', words: '', peer: undefined }],
   ] as const);
-  const all = obstaclesOf({ processes: [{ ...quiet, ...change }], sockets, localMounts: new Map([[7, '/tmp']]), namespaces: quiet.namespaces, ...job });
+  const all = obstaclesOf({ processes: [{ ...quiet, ...change }], sockets, namespaces: quiet.namespaces, ...job });
   for (const { message, remedy } of all) expect([message.length, remedy.length].every((length) => length > 10)).toBe(true);
   return all.map(({ code }) => code);
 }
 
-const files = (...paths: readonly string[]) => ({ files: paths.map((path) => ({ path, mount: 1 })) });
+const files = (...paths: readonly string[]) => ({ files: paths.map((path) => ({ path })) });
 
 describe('a job moves', () => {
   it.each([
@@ -64,7 +64,6 @@ describe('a job does not move', () => {
     ['with namespaces of its own', { namespaces: ['net:[9]', 'pid:[2]'] }, ['namespace']],
     ['with a file that was removed, on NFS', files('/var/tmp/.nfs000000008000002b00000002'), ['removed-file']],
     ['with a mapped file that was removed, on NFS', { maps: ['/var/tmp/.nfs000000008000002b00000002'] }, ['removed-file']],
-    ['with a file that only this node sees', { files: [{ path: '/tmp/x', mount: 7 }] }, ['local-file']],
     ['for several reasons, which are all reported', { policy: 2, ...files('/dev/fuse', 'socket:[1]') }, ['realtime', 'device', 'socket']],
   ] as const)('%s', (_words, change, expected) => {
     expect(codes(change)).toEqual(expected);
@@ -95,14 +94,8 @@ describe('the readers of /proc', () => {
     ]);
   });
 
-  it('find mapped files, and mounts that only this node sees', () => {
+  it('find mapped files', () => {
     const maps = '55d0-55d1 r--p 00000000 00:1a 77   /usr/bin/my prog\n7f00-7f01 rw-p 00000000 00:00 0\n7ffd-7ffe rw-p 0 00:00 0   [stack]\n';
     expect(mappedFiles(maps)).toEqual(['/usr/bin/my prog']);
-    const mountinfo = '40 1 0:30 / / rw - nfs x rw\n41 40 0:31 / /tmp rw - tmpfs tmpfs rw\n42 40 0:32 / /proc rw - proc proc rw\n';
-    expect([...localMounts(mountinfo, ['/tmp'], (mount) => mount !== '/tmp')]).toEqual([[41, '/tmp']]);
-    expect([...localMounts(mountinfo, ['/tmp'], () => false)]).toEqual([
-      [40, '/'],
-      [41, '/tmp'],
-    ]);
   });
 });

@@ -1,88 +1,182 @@
-// Tests which nodes are given up and when: dead ones, ones that the map lacks, and ones that are not heard of.
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { HomeJob } from '../../../src/agent/home/home-table.ts';
-import { watchLost } from '../../../src/agent/home/lost.ts';
-import { silentLog } from '../../../src/base/log.ts';
-import { type MemberState, type MemberTable, newTable } from '../../../src/cluster/members.ts';
-import { facts } from '../../cluster/facts.ts';
-import { FakeLinks } from '../../support/fake-links.ts';
+// Tests which jobs and nodes are given up and when: with dead nodes, nodes that the map lacks, and nodes that do not have a job any more.
 
-let table: MemberTable;
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import type { Deputy } from '../../../src/agent/home/deputy.ts';
+import type { HomeJob, HomeTable } from '../../../src/agent/home/home-table.ts';
+import { openHomeTable } from '../../../src/agent/home/home-table.ts';
+import { lostFinder } from '../../../src/agent/home/lost.ts';
+import type { Hosting } from '../../../src/agent/job/hosting.ts';
+import { rounds } from '../../../src/agent/job/this-node.ts';
+import type { Holds } from '../../../src/agent/messages/jobs.ts';
+import { noWishes } from '../../../src/agent/messages/luggage.ts';
+import type { MemberState, MemberTable } from '../../../src/cluster/members.ts';
+import { newTable } from '../../../src/cluster/members.ts';
+import { facts } from '../../cluster/facts.ts';
+import { FakeWorld, jobSpec } from '../../support/fake-engine.ts';
+import { FakeLinks } from '../../support/fake-links.ts';
+import { clockOf, fakeHosting, fakeNode } from '../../support/fake-node.ts';
+import { VirtualTimers } from '../../support/virtual-timers.ts';
+
+let timers: VirtualTimers;
+let members: MemberTable;
+let table: HomeTable;
+let hosting: Hosting;
+let directory: string;
+let deputies: Map<string, Deputy>;
 let gone: string[];
-let end: () => void;
-/** Homes of the jobs that run here. */
-let concerned: readonly number[];
+/** The answers of all nodes to `job.holds`; the last one stays. */
+let answers: Holds[];
+let hasCheckpoint: boolean;
 
 beforeEach(() => {
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] });
-  gone = [];
-  concerned = [1, 2, 8];
-  table = newTable('lab', 1, [1, 2, 3], 7, facts, 1000, performance.now());
-  const jobs = new Map([['1-100-77', { node: 9 } as HomeJob]]);
-  end = watchLost({
-    ...{ self: 1, table, link: new FakeLinks().of(1), now: () => performance.now(), log: silentLog },
-    deputies: { jobs, nodeGone: (node) => void gone.push(`node ${node}`), homeGone: async (home) => void gone.push(`home ${home}`), jobGone() {} },
-    homes: () => new Set(concerned),
-    homeLost: (home) => void gone.push(`orphans of ${home}`),
+  [timers, deputies, gone, answers, hasCheckpoint] = [new VirtualTimers(0), new Map(), [], ['runs'], false];
+  members = newTable('lab', 1, [1, 2, 3], 7, facts, 1000, 0);
+  const call = async () => ({ holds: answers.length > 1 ? answers.shift() : answers[0] });
+  const node = fakeNode(1, { ...clockOf(timers), member: (id) => members.members.get(id), link: { ...new FakeLinks().of(1), call } });
+  directory = mkdtempSync(join(tmpdir(), 'farm-lost-'));
+  table = openHomeTable(node, directory);
+  hosting = fakeHosting(node, new FakeWorld());
+  const giveUp = (id: string, why: string): void => {
+    gone.push(why);
+    table.remove(id);
+  };
+  const round = lostFinder(node, {
+    home: { table, deputies, giveUp },
+    hosting,
+    members,
+    returns: () => hasCheckpoint,
+    nodeLost: (id) => void gone.push(`node ${id}`),
   });
+  rounds(node, 1000, async () => round(), expect.unreachable);
 });
-afterEach(() => {
-  end();
-  vi.useRealTimers();
-});
+
+afterEach(() => rmSync(directory, { recursive: true }));
+
+const seconds = (count: number) => timers.pass(1000 * count);
 
 function becomes(id: number, state: MemberState): void {
-  const member = table.members.get(id);
-  if (member === undefined) throw new Error(`no node ${id}`);
-  Object.assign(member, { state, since: performance.now() });
+  Object.assign(members.members.get(id) ?? expect.unreachable(), { state, since: timers.now() });
 }
 
-test('a node that is dead for a minute is given up, once', () => {
-  becomes(3, 'dead');
-  vi.advanceTimersByTime(58_000);
-  expect(gone).toEqual([]);
-  vi.advanceTimersByTime(60_000);
-  expect(gone.filter((each) => each.endsWith(' 3'))).toEqual(['node 3', 'orphans of 3', 'home 3']);
+/** Enters a job of this home, whose deputy waits for it. */
+function ownJobAt(node: number, isComplete = false): HomeJob {
+  const spec = jobSpec(1, 100);
+  table.enter(spec, noWishes, node);
+  deputies.set(spec.id, { streams: { isComplete } } as Deputy);
+  return table.get(spec.id);
+}
+
+const isDown = (node: number) => [`node ${node}`, `node ${node}, where it ran, is down`];
+
+describe('a job of this home', () => {
+  test('a job is lost when its node has been dead for a minute', async () => {
+    becomes(2, 'alive');
+    ownJobAt(2);
+    await seconds(30);
+    becomes(2, 'dead');
+    await seconds(59);
+    expect(gone).toEqual([]);
+    await seconds(60);
+    expect(gone).toEqual(isDown(2));
+  });
+
+  test.each([
+    ['the map lacks', 9],
+    ['gossip does not mention', 2],
+  ])('a job on a node that %s is lost after a minute of silence, and no other silent node is given up', async (_name, node) => {
+    await seconds(300);
+    ownJobAt(node);
+    await seconds(59);
+    expect([gone, members.checks.has(2)]).toEqual([[], node === 2]);
+    await seconds(1);
+    expect(gone).toEqual(isDown(node));
+  });
+
+  test('a job is not lost while its news come, whatever gossip says', async () => {
+    const job = ownJobAt(2);
+    becomes(2, 'dead');
+    answers = ['none'];
+    for (let round = 0; round < 40; round += 1) await seconds(5).then(() => table.seenAt(job, 2));
+    expect(gone).toEqual(['node 2']);
+  });
+
+  test.each([1, 2])('a silent job is lost when its node, number %i, has twice had nothing of it', async (node) => {
+    becomes(2, 'alive');
+    ownJobAt(node);
+    answers = ['none', 'stands', 'none'];
+    await seconds(99);
+    expect(gone).toEqual([]);
+    await seconds(1);
+    expect(gone).toEqual([`node ${node}, where it ran, does not have it any more`]);
+  });
+
+  test('a job that turns up on a third node between both questions is not lost', async () => {
+    for (const node of [2, 3]) becomes(node, 'alive');
+    const job = ownJobAt(2);
+    answers = ['none', 'none', 'runs'];
+    await seconds(59);
+    table.seenAt(job, 3);
+    await seconds(300);
+    expect(gone).toEqual([]);
+  });
+
+  test('a job is lost only when its deputy is back, and can be told', async () => {
+    const { spec } = ownJobAt(9);
+    const deputy = deputies.get(spec.id) ?? expect.unreachable();
+    deputies.clear();
+    await seconds(200);
+    expect(gone).toEqual(['node 9']);
+    deputies.set(spec.id, deputy);
+    await seconds(1);
+    expect(gone).toEqual(isDown(9));
+  });
+
+  test.each([
+    ['has ended, and whose output is still being read', true, false],
+    ['goes on from a checkpoint', false, true],
+  ])('a job that %s is not given up with its node', async (_name, isComplete, returns) => {
+    ownJobAt(9, isComplete);
+    hasCheckpoint = returns;
+    await seconds(200);
+    expect(gone).toEqual(['node 9']);
+  });
 });
 
-test('the home of a job here and the node of an own job are given up if the map lacks them, but never this node', () => {
-  becomes(2, 'alive');
-  vi.advanceTimersByTime(70_000);
-  expect(gone).toEqual(['node 8', 'orphans of 8', 'home 8', 'node 9', 'orphans of 9', 'home 9']);
+describe('a job that runs here', () => {
+  const homes = () => [...hosting.jobs.values()].map(({ job }) => job.spec.home);
+
+  test('a guest is killed when its home has been dead for a minute, or is not in the map', async () => {
+    for (const home of [1, 2, 3, 8]) await hosting.start(jobSpec(home, 100), noWishes);
+    for (const home of [2, 3]) becomes(home, 'alive');
+    await seconds(30);
+    becomes(3, 'dead');
+    await seconds(59);
+    expect(homes()).toEqual([1, 2, 3]);
+    await seconds(100);
+    expect([homes(), gone]).toEqual([
+      [1, 2],
+      ['node 8', 'node 3'],
+    ]);
+  });
+
+  test('a job that has just come from a home that counts as dead has a minute, in which gossip may learn better', async () => {
+    becomes(2, 'dead');
+    await seconds(300);
+    await hosting.start(jobSpec(2, 100), noWishes);
+    await seconds(59);
+    becomes(2, 'alive');
+    await seconds(300);
+    expect(homes()).toEqual([2]);
+  });
 });
 
-test('the home of a job here is given up if nothing is heard of it for a minute after this agent began, and no other silent node is', () => {
-  vi.advanceTimersByTime(58_000);
-  expect(gone).toEqual([]);
-  vi.advanceTimersByTime(60_000);
-  expect(gone.filter((each) => / [23]$/.test(each))).toEqual(['node 2', 'orphans of 2', 'home 2']);
-});
-
-test('a node that is heard of in time is not given up', () => {
-  vi.advanceTimersByTime(58_000);
-  becomes(2, 'alive');
-  vi.advanceTimersByTime(60_000);
-  expect(gone.filter((each) => each.endsWith(' 2'))).toEqual([]);
-});
-
-test('a node that is heard of late and then dies is given up a minute after its death', () => {
-  vi.advanceTimersByTime(30_000);
-  becomes(2, 'alive');
-  vi.advanceTimersByTime(60_000);
-  becomes(2, 'dead');
-  vi.advanceTimersByTime(58_000);
-  expect(gone.filter((each) => each.endsWith(' 2'))).toEqual([]);
-  vi.advanceTimersByTime(10_000);
-  expect(gone.filter((each) => each.endsWith(' 2'))).toEqual(['node 2', 'orphans of 2', 'home 2']);
-});
-
-test('the silent home of a job that comes late has a minute, too, and is asked', () => {
-  concerned = [];
-  vi.advanceTimersByTime(300_000);
-  concerned = [2];
-  vi.advanceTimersByTime(50_000);
-  expect(gone.filter((each) => each.endsWith(' 2'))).toEqual([]);
-  expect([...table.checks]).toContain(2);
-  vi.advanceTimersByTime(20_000);
-  expect(gone.filter((each) => each.endsWith(' 2'))).toEqual(['node 2', 'orphans of 2', 'home 2']);
+test('a node is given up once for each of its deaths', async () => {
+  for (const state of ['dead', 'alive', 'left'] as const) {
+    becomes(3, state);
+    await seconds(200);
+  }
+  expect(gone).toEqual(['node 3', 'node 3']);
 });

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type CheckpointState, dueAt, nextDue, rank } from '../../../src/agent/job/due.ts';
 
-const fresh: CheckpointState = { lastAt: 0, triedAt: undefined, failure: undefined, isBusy: false, last: undefined };
+const fresh: CheckpointState = { lastAt: 0, isBusy: false };
 const minute = 60_000;
 
 describe('the time of a checkpoint', () => {
@@ -14,23 +14,23 @@ describe('the time of a checkpoint', () => {
     ['a failed checkpoint is tried again after a minute', 5, { ...fresh, triedAt: 5 * minute, failure: 'full' }, 6 * minute],
     ['a failed checkpoint of a job with -A 1 is tried again after a minute, too', 1, { ...fresh, triedAt: minute, failure: 'full' }, 2 * minute],
   ] as const)('%s', (_name, minutes, state, at) => {
-    expect(dueAt({ minutes, state })).toBe(at);
+    expect(dueAt({ wishes: { checkpoint: minutes }, checkpoint: state })).toBe(at);
   });
 });
 
 describe('several jobs that want checkpoints', () => {
   const job = (id: string, lastAt: number, more: { isMoving?: boolean; isBusy?: boolean } = {}) => ({
-    ...{ id, minutes: 1, isMoving: more.isMoving ?? false },
-    state: { ...fresh, lastAt, isBusy: more.isBusy ?? false },
+    ...{ id, wishes: { checkpoint: 1 }, goingTo: more.isMoving ? 2 : undefined },
+    checkpoint: { ...fresh, lastAt, isBusy: more.isBusy ?? false },
   });
   test('the job that has waited longest is next', () => {
-    expect(nextDue([job('a', 20), job('b', 10), job('c', 30)], 2 * minute)).toBe('b');
+    expect(nextDue([job('a', 20), job('b', 10), job('c', 30)], 2 * minute)?.id).toBe('b');
   });
   test('no job is next while another one stands for its checkpoint', () => {
     expect(nextDue([job('a', 0), job('b', 0, { isBusy: true })], 2 * minute)).toBeUndefined();
   });
   test('a job that moves has to wait for its checkpoint', () => {
-    expect(nextDue([job('a', 0, { isMoving: true }), job('b', 30)], 2 * minute)).toBe('b');
+    expect(nextDue([job('a', 0, { isMoving: true }), job('b', 30)], 2 * minute)?.id).toBe('b');
   });
   test('no job is next before its time', () => {
     expect(nextDue([job('a', 0)], minute - 1)).toBeUndefined();

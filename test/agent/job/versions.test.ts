@@ -1,7 +1,8 @@
 // Tests on which nodes a job can be thawed that another node has frozen.
+
 import { describe, expect, test } from 'vitest';
 import { mismatch, parseFeatures } from '../../../src/agent/job/versions.ts';
-import { versions } from '../../support/moves-world.ts';
+import { versions } from '../../support/fake-node.ts';
 
 describe('a job that another node has frozen', () => {
   test.each([

@@ -1,5 +1,6 @@
 // Every message between agents is read as it was sent, or refused with a WireError, whatever its bytes are.
 // The same holds for every record that an agent leaves to the next one.
+
 import { deserialize, serialize } from 'node:v8';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -14,7 +15,7 @@ import { readControl, readJobEvent, readStreamsHeader } from '../../../src/agent
 import { FarmError, WireError } from '../../../src/base/errors.ts';
 import { readJobList, readJobQuestion, readMade } from '../../../src/cluster/server-messages/jobs.ts';
 import { jobSpec } from '../../support/fake-engine.ts';
-import { versions } from '../../support/moves-world.ts';
+import { versions } from '../../support/fake-node.ts';
 
 const move = { from: 1, incarnation: 7, serial: 1 };
 const offered = {

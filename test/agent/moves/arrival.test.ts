@@ -1,7 +1,8 @@
 // Tests that the target of a move closes the stream: once nobody reads, it cannot see the source close its end.
+
 import { expect, test } from 'vitest';
 import type { ArrivingJob, JobEngine } from '../../../src/agent/job/types.ts';
-import { noWishes } from '../../../src/agent/messages/luggage.ts';
+import { firstLuggage, noWishes } from '../../../src/agent/messages/luggage.ts';
 import { arrive } from '../../../src/agent/moves/arrival.ts';
 import { write } from '../../../src/agent/moves/lines.ts';
 import { duplexPair } from '../../../src/base/duplex-pair.ts';
@@ -21,13 +22,9 @@ test.each([
   });
   const arriving: Partial<ArrivingJob> = { restore: async () => (failure === undefined ? undefined : Promise.reject(failure)) };
   const engine: Pick<JobEngine, 'receive'> = { receive: async () => arriving as ArrivingJob };
+  const header = { move: { from: 2, incarnation: 1, serial: 1 }, spec: jobSpec(2, 100), luggage: firstLuggage(noWishes) };
   const ended = new Promise<string>((resolve) => {
-    arrive({
-      ...{ engine: engine as JobEngine, move: { from: 2, incarnation: 1, serial: 1 }, spec: jobSpec(2, 100), stream: target, fault() {}, after: undefined },
-      luggage: { moves: 0, used: 0, cpu: 0, dirtyRate: 0, left: [], wishes: noWishes, recalled: false },
-      onComplete: () => resolve('complete'),
-      onBroken: (why) => resolve(why),
-    });
+    arrive(header, target, { engine, fault() {}, after: Promise.resolve(), onOver: (why = 'complete') => resolve(why) });
   });
   await write(source, `${JSON.stringify({ positions, images: 1, unread: 0 })}\nx`);
   expect(await ended).toBe(failure?.message ?? 'complete');

@@ -1,9 +1,11 @@
 // Tests moves of jobs with the real driver and balancer on several nodes, with losses and failures at every step.
+
 import fc from 'fast-check';
 import { afterEach, describe, expect, test } from 'vitest';
 import { type Step, steps } from '../../../src/agent/moves/departure.ts';
 import { FarmError } from '../../../src/base/errors.ts';
-import { MovesWorld, versions, type WorldOptions } from '../../support/moves-world.ts';
+import { versions } from '../../support/fake-node.ts';
+import { MovesWorld, type WorldOptions } from '../../support/moves-world.ts';
 
 let made: MovesWorld[] = [];
 
@@ -24,11 +26,11 @@ describe('a job', () => {
     const world = worldOf(2);
     const job = await world.job(1, 100);
     await world.seconds(2);
-    world.node(1).moves.request(job, 2);
+    world.node(1).following.request(job, 2);
     await world.seconds(4);
     expect(world.world.running.get(job)).toBe(2);
-    expect(world.homes.get(job)?.node).toBe(2);
-    expect(world.node(1).moves.homeJobs()[0]?.asked).toBe('done');
+    expect(world.believedAt(job)).toBe(2);
+    expect(world.asked(job)).toBe('done');
     expect(world.node(1).engine.standing + world.node(2).engine.standing).toBe(0);
     expect(world.world.faults).toEqual([]);
   });
@@ -36,11 +38,11 @@ describe('a job', () => {
   test('a job can be sent home again', async () => {
     const world = worldOf(2);
     const job = await world.job(1, 100);
-    world.node(1).moves.request(job, 2);
+    world.node(1).following.request(job, 2);
     await world.seconds(4);
-    world.node(1).moves.request(job, 1);
+    world.node(1).following.request(job, 1);
     await world.seconds(4);
-    expect([world.world.running.get(job), world.homes.get(job)?.node]).toEqual([1, 1]);
+    expect([world.world.running.get(job), world.believedAt(job)]).toEqual([1, 1]);
     expect(world.world.faults).toEqual([]);
   });
 
@@ -52,7 +54,7 @@ describe('a job', () => {
     other.world.memory = 9 * 2 ** 20;
     const job = await other.job(1, 100);
     await other.seconds(1);
-    other.node(1).moves.request(job, 2);
+    other.node(1).following.request(job, 2);
     await other.seconds(6);
     expect(copies.filter((step) => step === 'copy').length).toBeGreaterThan(0);
     expect(other.world.running.get(job)).toBe(2);
@@ -62,9 +64,9 @@ describe('a job', () => {
     const world = worldOf(2);
     const job = await world.job(1, 100);
     world.world.obstacles = [{ code: 'socket', message: 'it has a connection to 10.0.0.9:80', remedy: 'end it' }];
-    world.node(1).moves.request(job, 2);
+    world.node(1).following.request(job, 2);
     await world.seconds(2);
-    expect(world.node(1).moves.homeJobs()[0]?.asked).toBe('failed: it has a connection to 10.0.0.9:80');
+    expect(world.asked(job)).toBe('failed: it has a connection to 10.0.0.9:80');
     expect(world.world.running.get(job)).toBe(1);
   });
 
@@ -72,18 +74,18 @@ describe('a job', () => {
     const world = worldOf(2, { versions: (node) => (node === 2 ? { ...versions, kernel: '5.10.0' } : versions) });
     const job = await world.job(1, 100);
     await world.seconds(1);
-    world.node(1).moves.request(job, 2);
+    world.node(1).following.request(job, 2);
     await world.seconds(3);
-    expect(world.node(1).moves.homeJobs()[0]?.asked).toBe('failed: node 2 cannot take it: kernel 5.10.0 here, 6.12.1 there');
+    expect(world.asked(job)).toBe('failed: node 2 cannot take it: kernel 5.10.0 here, 6.12.1 there');
     expect(world.world.running.get(job)).toBe(1);
   });
 
   test('a job whose home has no deputy for it any more is ended', async () => {
     const world = worldOf(2);
     const job = await world.job(1, 100);
-    world.node(1).moves.request(job, 2);
+    world.node(1).following.request(job, 2);
     await world.seconds(4);
-    world.homes.delete(job);
+    world.node(1).table.remove(job);
     await world.seconds(30);
     expect(world.world.running.has(job)).toBe(false);
     expect(world.events).toContain('job.homeless');
@@ -115,11 +117,11 @@ describe('the balancer', () => {
     const world = worldOf(2);
     const job = await world.job(1, 100, 2);
     await world.seconds(1);
-    expect(world.node(2).moves.guests()).toBe(1);
+    expect(world.node(2).hosting.guests().length).toBe(1);
     world.flags.set(2, { expel: true, block: true });
     await world.seconds(8);
     expect(world.world.running.get(job)).toBe(1);
-    expect(world.node(2).moves.guests()).toBe(0);
+    expect(world.node(2).hosting.guests().length).toBe(0);
     expect(world.events.findLast((event) => event.startsWith('node 2 has'))).toBe('node 2 has 0 guests'); // otherwise node 2 would expel for ever
   });
 
@@ -136,7 +138,7 @@ describe('the balancer', () => {
     const job = await world.job(1, 100, 1, { locked: true });
     await world.job(1, 101);
     await world.seconds(2);
-    world.node(1).moves.request(job, 'balance');
+    world.node(1).following.request(job, 'balance');
     await world.seconds(4);
     expect(world.world.running.get(job)).toBe(2);
   });
@@ -148,9 +150,9 @@ describe('the balancer', () => {
     for (const deputy of [101, 102]) await world.job(3, deputy);
     const job = await world.job(1, 103);
     await world.seconds(2);
-    const hosted = world.node(1).moves.jobs.get(called);
+    const hosted = world.node(1).hosting.jobs.get(called);
     if (hosted !== undefined) hosted.recalled = true;
-    world.node(1).moves.request(job, 'balance');
+    world.node(1).following.request(job, 'balance');
     await world.seconds(6);
     expect([world.world.running.get(job), world.world.running.get(called)]).toEqual([2, 3]);
   });
@@ -160,7 +162,7 @@ describe('the balancer', () => {
     const called = await world.job(1, 100, 3);
     for (const deputy of [101, 102]) await world.job(3, deputy);
     world.links.down.add(1);
-    const hosted = world.node(3).moves.jobs.get(called);
+    const hosted = world.node(3).hosting.jobs.get(called);
     if (hosted !== undefined) hosted.recalled = true;
     await world.seconds(12);
     expect([...world.world.running.values()]).toContain(2);
@@ -169,11 +171,11 @@ describe('the balancer', () => {
   test('the balancer brings home the jobs that their owner calls', async () => {
     const world = worldOf(2);
     const job = await world.job(1, 100);
-    world.node(1).moves.request(job, 2);
+    world.node(1).following.request(job, 2);
     await world.seconds(4);
-    world.node(1).moves.bring();
+    world.node(1).following.bring();
     await world.seconds(6);
-    expect([world.world.running.get(job), world.node(1).moves.abroad()]).toEqual([1, 0]);
+    expect([world.world.running.get(job), world.node(1).following.abroad().length]).toEqual([1, 0]);
   });
 });
 
@@ -188,12 +190,12 @@ describe('a move that fails', () => {
       });
       const job = await world.job(1, 100);
       await world.seconds(1);
-      world.node(1).moves.request(job, 2);
+      world.node(1).following.request(job, 2);
       await world.seconds(8);
       expect(world.world.running.get(job)).toBe(1);
       expect(world.world.faults).toEqual([]);
       expect(world.node(1).engine.standing + world.node(2).engine.standing).toBe(0);
-      expect(world.node(1).moves.homeJobs()[0]?.asked).toMatch(/^failed: .*(breaks|gave up|did not answer|ended)/);
+      expect(world.asked(job)).toMatch(/^failed: .*(breaks|gave up|did not answer|ended)/);
     },
   );
 
@@ -206,7 +208,7 @@ describe('a move that fails', () => {
     world.world.memory = 9 * 2 ** 20;
     const job = await world.job(1, 100);
     await world.seconds(1);
-    world.node(1).moves.request(job, 2);
+    world.node(1).following.request(job, 2);
     await world.seconds(4);
     expect(world.world.running.get(job)).toBe(1);
     expect(world.world.faults).toEqual([]);
@@ -224,7 +226,7 @@ describe('a move that fails', () => {
       });
       const job = await world.job(1, 100);
       await world.seconds(1);
-      world.node(1).moves.request(job, 2);
+      world.node(1).following.request(job, 2);
       await world.seconds(8);
       expect(world.world.running.get(job)).toBe(1);
       expect(world.world.faults).toEqual([]);
@@ -244,7 +246,7 @@ describe('a move that fails', () => {
     });
     const job = await world.job(1, 100, 3);
     await world.seconds(1);
-    world.node(1).moves.request(job, 2);
+    world.node(1).following.request(job, 2);
     await world.seconds(30);
     expect(world.world.running.has(job)).toBe(false); // the job may run on node 2
     await world.seconds(75);
@@ -270,9 +272,9 @@ describe('a move that fails', () => {
     });
     const job = await world.job(1, 100);
     await world.seconds(1);
-    world.node(1).moves.request(job, 2);
+    world.node(1).following.request(job, 2);
     await isSending;
-    const closed = world.node(1).moves.close();
+    const closed = world.node(1).balancer.close();
     goOn();
     await closed;
     expect(world.world.running.get(job)).toBe(1);
@@ -324,7 +326,7 @@ describe('whatever is lost or breaks', () => {
           };
           for (const { job, to, wait, cut } of orders) {
             const id = jobs[job] ?? '';
-            world.node(Number(id.split('-')[0])).moves.request(id, (to % count) + 1);
+            world.node(Number(id.split('-')[0])).following.request(id, (to % count) + 1);
             await world.seconds(wait);
             if (cut) world.links.cut((to % count) + 1);
           }
@@ -333,7 +335,7 @@ describe('whatever is lost or breaks', () => {
           await world.seconds(15);
           expect(world.world.faults).toEqual([]);
           expect([...world.world.running.keys()].sort()).toEqual([...jobs].sort());
-          for (const id of jobs) expect([id, world.homes.get(id)?.node]).toEqual([id, world.world.running.get(id)]);
+          for (const id of jobs) expect([id, world.believedAt(id)]).toEqual([id, world.world.running.get(id)]);
           for (const { engine } of world.nodes.values()) expect(engine.standing).toBe(0);
           await world.close();
         },

@@ -100,6 +100,10 @@ describe('pages on the wire', () => {
     server.close();
   });
 
+  test.each([3, 6])('pages that end after %i bytes of a frame are an error', async (length) => {
+    await expect(read(frame(0, Buffer.from('abc')).subarray(0, length), 64)).rejects.toMatchObject({ code: 'link.down' });
+  });
+
   test('pages that the network does not take are an error', async () => {
     const broken = new Writable({ write: (_chunk, _encoding, done) => done(new Error('gone')) });
     broken.on('error', () => {});
@@ -109,7 +113,6 @@ describe('pages on the wire', () => {
   test.each([
     ['of an unknown kind', frame(2, Buffer.from('x'))],
     ['too long', Buffer.from([0, 0x7f, 0xff, 0xff, 0xff, 1])],
-    ['cut off', frame(0, Buffer.from('abc')).subarray(0, 6)],
     ['not deflated', frame(1, Buffer.from('no'))],
     ['larger than a frame when they are inflated', frame(1, deflateRawSync(Buffer.alloc(2 ** 20)))],
   ])('pages that are %s are refused', async (_what, bytes) => {

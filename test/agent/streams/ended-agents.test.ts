@@ -169,7 +169,7 @@ function world(name: string) {
     };
   };
   const log = (_level: string, event: string, fields: Record<string, unknown> = {}): void => void events.push({ event, fields });
-  const attach = attacher({ link: network.link(away), log, isStopped: async () => false, unknown: () => void faults.push('unknown') });
+  const attach = attacher({ link: network.link(away), log, isStopped: async () => false });
   let job = openJob();
   let attached: Attached | undefined = attach(job, undefined);
 

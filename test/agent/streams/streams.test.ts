@@ -123,7 +123,7 @@ function world() {
   network.link(home).serve(streamsPurpose, (_from, header, stream) => streams.connect(stream, header as StreamsHeader));
   const stopped = { now: false };
   const attachAt = (node: number, job: RunningJob, from?: StreamPositions): Attached =>
-    attacher({ link: network.link(node), log: () => {}, isStopped: async () => stopped.now, unknown: () => {} })(job, from);
+    attacher({ link: network.link(node), log: () => {}, isStopped: async () => stopped.now })(job, from);
   return { network, pipes, faults, ends, streams, attachAt, stopped, stops: () => stops };
 }
 
@@ -362,14 +362,13 @@ describe('the end of a stream', () => {
     expect(String(output.read())).toBe('x');
   });
 
-  test('the node of a job hears it if the home does not know the job', async () => {
+  test('the node of a job kills it if the home does not know the job', async () => {
     const network = fakeNetwork();
     const { sayUnknown } = await import('../../../src/agent/streams/home-streams.ts');
     network.link(home).serve(streamsPurpose, (_from, _header, stream) => sayUnknown(stream));
-    const lost = new Promise<RunningJob>((resolve) => {
-      attacher({ link: network.link(2), log: () => {}, isStopped: async () => false, unknown: resolve })(new FakeJob([]), undefined);
-    });
-    expect((await lost).spec.id).toBe(spec.id);
+    const job = new FakeJob([]);
+    await attacher({ link: network.link(2), log: () => {}, isStopped: async () => false })(job, undefined).over;
+    expect(job.signals).toEqual(['SIGKILL']);
   });
 });
 

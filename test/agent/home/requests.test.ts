@@ -1,6 +1,7 @@
 // Tests what is said later of a user's request to move a job, and which words name a place.
+
 import { describe, expect, test } from 'vitest';
-import { outcome, placeOf } from '../../../src/agent/balancing/requests.ts';
+import { outcome, placeOf } from '../../../src/agent/home/requests.ts';
 import type { JobNews } from '../../../src/agent/messages/jobs.ts';
 import { noWishes } from '../../../src/agent/messages/luggage.ts';
 import { FarmError } from '../../../src/base/errors.ts';

@@ -3,7 +3,7 @@ import { FarmError } from '../../base/errors.ts';
 import type { JobNews } from '../messages/jobs.ts';
 
 /** A request for a move: to a node, or wherever the balancer wants it (`balance`). */
-export interface Request {
+export interface MoveRequest {
   readonly to: number | 'balance';
   /** Time of the request, in milliseconds. */
   readonly at: number;
@@ -22,7 +22,7 @@ export interface Request {
 const patience = 120_000;
 
 /** Returns the request, marked as done if the job has reached its target. */
-export function witnessed(request: Request, where: number, news: JobNews | undefined): Request {
+export function witnessed(request: MoveRequest, where: number, news: JobNews | undefined): MoveRequest {
   const { to, moves, isDone } = request;
   if (isDone) return request;
   const isThere = to === 'balance' ? news !== undefined && news.moves > moves : where === to && (news?.goingTo ?? to) === to;
@@ -30,7 +30,7 @@ export function witnessed(request: Request, where: number, news: JobNews | undef
 }
 
 /** Returns `done`, `moving`, or `failed: ...`, as the file `asked` of a job has it. `where`: the node on which the job runs. */
-export function outcome(request: Request | undefined, where: number, news: JobNews | undefined, now: number): string {
+export function outcome(request: MoveRequest | undefined, where: number, news: JobNews | undefined, now: number): string {
   if (request === undefined) return '';
   if (witnessed(request, where, news).isDone) return 'done';
   if (request.settled !== undefined) return `done: ${request.settled}`;
