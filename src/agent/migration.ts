@@ -28,6 +28,7 @@ import type { GivingWay } from './giving-way.ts';
 import { jobMounts } from './home/caller.ts';
 import { adoptedDirectory, deputiesDirectory, takeDeputies } from './home/deputies.ts';
 import { followJobs } from './home/following.ts';
+import { takeFound } from './home/found-jobs.ts';
 import { openHome } from './home/home.ts';
 import { lostFinder } from './home/lost.ts';
 import { tellNoJobs } from './home/no-jobs.ts';
@@ -44,7 +45,6 @@ import type { Link } from './link/link.ts';
 import type { Sampler } from './machine/sample.ts';
 import type { JobSpec } from './messages/job-spec.ts';
 import { mfsPlace } from './mfs/server.ts';
-import { takeFound } from './moves/found-jobs.ts';
 import { moveJob } from './server-jobs.ts';
 import { answerServer } from './server-questions.ts';
 import type { AgentState } from './settings/kept-state.ts';
@@ -118,15 +118,8 @@ export async function startMigration(options: MigrationOptions): Promise<Migrati
 async function start(options: MigrationOptions): Promise<Migration> {
   const { log, table, state, link, image, way } = options;
   const self = options.self.id;
-  const node: ThisNode = {
-    ...{ self, link, log, now: () => performance.now(), member: (id) => table.members.get(id) },
-    versions: await ownVersions(options.agentVersion, await criuVersion(), image),
-    others: () => [...table.members.values()].filter(({ id, state: is }) => id !== self && is === 'alive').map(({ id }) => id),
-    after(milliseconds, act) {
-      const timer = setTimeout(act, milliseconds).unref();
-      return () => clearTimeout(timer);
-    },
-  };
+  const ending = new AbortController();
+  const node = await thisNode(options, ending.signal);
   const nodes = () => [...options.map().addresses].map(([id, address]) => ({ id, address, name: options.names().get(address) ?? address }));
   const facts = async (): Promise<HomeFacts> => ({ home: self, hostname: hostname(), mounts: await mountsOf(image), image });
   const machine = () => machineOf(options);
@@ -138,15 +131,10 @@ async function start(options: MigrationOptions): Promise<Migration> {
   const found = await engine.takeOver();
   const home = openHome(node, join(dirname(deputiesDirectory), 'homes'));
   const following = followJobs(node, home.table);
-  const hosting = hostJobs(
-    node,
-    engine,
-    attacher({ link, log, isStopped: async (job) => isForegroundStopped(treeStats(job.pid)) }),
-    () => way.flags().block || way.flags().expel,
-  );
+  const attach = attacher({ link, log, isStopped: async (job) => isForegroundStopped(treeStats(job.pid)) });
+  const hosting = hostJobs(node, engine, attach, () => way.flags().block || way.flags().expel);
+  takeFound(node, hosting, home.table, found);
   const guests = (): number => hosting.guests().length;
-  // A node that is told "none" runs its own copy of a job, so these jobs are known before the balancer answers anybody.
-  await takeFound(node, hosting, found, (id) => home.table.jobs.get(id)?.options);
 
   const plain =
     options.adopt === 'off'
@@ -162,7 +150,8 @@ async function start(options: MigrationOptions): Promise<Migration> {
   try {
     deputies = takeDeputies(node, home, { ...checkpoints, directory: deputiesDirectory, facts, nodes, place, startHere: hosting.start });
   } catch (error) {
-    await Promise.all([checkpoints.close(), balancer.close()]);
+    ending.abort();
+    await hosting.leave();
     throw error;
   }
   const findLost = lostFinder(node, { home, hosting, members: table, returns: checkpoints.returns, nodeLost: checkpoints.restoreOrphans });
@@ -170,7 +159,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
     findLost();
     following.recall();
   };
-  const endRounds = rounds(node, 1000, round, (reason) => log('error', 'move.round', { reason }));
+  rounds(node, 1000, round, (reason) => log('error', 'move.round', { reason }));
 
   let guestsBefore: number | undefined;
   /** Tells the cluster when guests have come or gone, and ends their expelling when the last one has gone, which may have been while the node was off. */
@@ -197,7 +186,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
     },
   });
   const savable = () => hosting.guests().filter(({ job }) => ['alive', 'suspect'].includes(table.members.get(job.spec.home)?.state ?? ''));
-  const within = (patience: number, work: Promise<void> | undefined) => Promise.race([work, delay(patience, undefined, { ref: false })]);
+  const within = (patience: number, work: Promise<unknown> | undefined) => Promise.race([work, delay(patience, undefined, { ref: false })]);
 
   log('info', 'migration.started', { criu: node.versions.criu, kernel: node.versions.kernel });
   void checkCriu(log);
@@ -211,13 +200,23 @@ async function start(options: MigrationOptions): Promise<Migration> {
     reportedJobs: () => homeJobs().slice(0, reportedJobsMax).map(reported),
     homes: () => new Set(hosting.guests().map(({ job }) => job.spec.home)),
     async close() {
-      endRounds();
+      ending.abort();
       await within(movesPatience, plain?.close());
-      await Promise.all([within(movesPatience, balancer.close()), within(checkpointPatience, checkpoints.close())]);
+      await Promise.all([within(movesPatience, balancer.close()), within(checkpointPatience, checkpoints.idle())]);
       deputies.stop();
       await hosting.leave(); // first, so that the jobs of this home that run here say no more
       await deputies.leave();
     },
+  };
+}
+
+/** All timers of the node stop with `ended`, and so do all rounds. */
+async function thisNode({ self: { id: self }, link, log, table, agentVersion, image }: MigrationOptions, ended: AbortSignal): Promise<ThisNode> {
+  return {
+    ...{ self, link, log, now: () => performance.now(), member: (id) => table.members.get(id) },
+    versions: await ownVersions(agentVersion, await criuVersion(), image),
+    others: () => [...table.members.values()].filter(({ id, state }) => id !== self && state === 'alive').map(({ id }) => id),
+    after: (milliseconds, act) => void setTimeout(() => ended.aborted || act(), milliseconds).unref(),
   };
 }
 

@@ -12,7 +12,7 @@ import type { VirtualTimers } from './virtual-timers.ts';
 export const versions: Versions = { agent: '0.1.0', kernel: '6.12.1', criu: '4.1.1', image: 'mos', features: ['sse', 'sse2'] };
 
 export function fakeNode(self: number, more: Partial<ThisNode> = {}): ThisNode {
-  return { self, link: new FakeLinks().of(self), versions, member: () => undefined, others: () => [], now: () => 0, after: () => () => {}, log() {}, ...more };
+  return { self, link: new FakeLinks().of(self), versions, member: () => undefined, others: () => [], now: () => 0, after() {}, log() {}, ...more };
 }
 
 /** Returns the part of a node that has to do with time. */

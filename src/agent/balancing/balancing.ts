@@ -135,7 +135,7 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     wasSeated = isSeated;
   }
 
-  const endRounds = rounds(node, 1000, round, (reason) => node.log('error', 'move.round', { reason }));
+  rounds(node, 1000, round, (reason) => node.log('error', 'move.round', { reason }));
 
   return {
     place: placer(node, scene),
@@ -144,9 +144,9 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     thinks: (): string => thinks,
     /** Counts the jobs that are on their way here. */
     arriving: (): number => scene.underWay().arriving.length,
+    /** Begins no more moves, and withdraws those that can still be withdrawn. */
     async close(): Promise<void> {
       ended = true;
-      endRounds();
       await driver.withdraw();
     },
   };

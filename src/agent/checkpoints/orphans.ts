@@ -26,15 +26,10 @@ const [triesMax, pause] = [24, 5000];
 export function orphanRestorer(node: ThisNode, store: Pick<Store, 'keys' | 'current'>, adopt: (spec: JobSpec) => Promise<void>): (home: number) => void {
   const { self, others, after, log } = node;
 
-  async function orphanOf(key: string, home: number): Promise<JobSpec | undefined> {
-    const spec = await store.current(key);
-    return spec?.home !== home || (home === self ? isOfThisBoot(spec.id) : others().includes(home)) ? undefined : spec;
-  }
-
   async function attempt(key: string, home: number, tries: number): Promise<void> {
     try {
-      const spec = await orphanOf(key, home);
-      if (spec === undefined) return;
+      const spec = await store.current(key);
+      if (spec?.home !== home || (home === self ? isOfThisBoot(spec.id) : others().includes(home))) return;
       // The agent of a node that was booted with this one may be starting still.
       const why = await holderOf(node, spec).then((holder) => holder && `node ${holder} has it still`, sentence);
       if (why && tries < triesMax) return void after(pause, () => void attempt(key, home, tries + 1));
@@ -49,7 +44,7 @@ export function orphanRestorer(node: ThisNode, store: Pick<Store, 'keys' | 'curr
   async function look(home: number): Promise<void> {
     for (const key of await store.keys()) {
       const place = home === self ? 0 : rank(key, self, others());
-      if (place < turnsMax && (await orphanOf(key, home)) !== undefined) after(place * turn, () => void attempt(key, home, 1));
+      if (place < turnsMax) after(place * turn, () => void attempt(key, home, 1));
     }
   }
 

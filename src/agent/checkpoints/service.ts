@@ -53,10 +53,8 @@ export function startCheckpoints(node: ThisNode, hosting: Hosting, home: Home, {
   }
 
   answer(link, checkpointCall, (from, { job }) => maker.make(hosting.ofHome(from, job)));
-  const ends = [
-    rounds(node, 1000, maker.round, (reason) => log('error', 'checkpoint.round', { reason })),
-    rounds(node, sweepEvery, sweep, (reason) => log('debug', 'checkpoint.unseen', { reason })),
-  ];
+  rounds(node, 1000, maker.round, (reason) => log('error', 'checkpoint.round', { reason }));
+  rounds(node, sweepEvery, sweep, (reason) => log('debug', 'checkpoint.unseen', { reason }));
 
   return {
     ...returner(node, home, store, place),
@@ -78,9 +76,6 @@ export function startCheckpoints(node: ThisNode, hosting: Hosting, home: Home, {
         .catch((error: unknown) => log('warn', 'checkpoint.left', { job: spec.id, reason: sentence(error) }));
     },
     /** Settles when no job stands still for a checkpoint. */
-    async close(): Promise<void> {
-      for (const end of ends) end();
-      await maker.idle();
-    },
+    idle: maker.idle,
   };
 }

@@ -141,6 +141,7 @@ export function takeDeputies(node: ThisNode, home: Home, options: DeputiesOption
   function forsake(id: JobId): void {
     if (table.jobs.has(id)) log('warn', 'job.forsaken', { job: id });
     finish(id, lostStatus);
+    table.remove(id); // nobody is left to hear of its end
   }
 
   /** Forgets the jobs of a deputy that has ended. A connected job stays known until it has ended, too: the order to end may have a long way. */

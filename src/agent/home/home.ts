@@ -34,15 +34,17 @@ export function openHome(node: ThisNode, directory: string) {
     return streams;
   }
 
-  /** Removes a job. Its end, `last`, is kept for as long as the deputy's process is there. */
+  /** Removes a job. Its end, `last`, is kept for as long as the deputy's process is there. An agent that has ended leaves all records to the next one. */
   function drop(id: JobId, last: Last): void {
-    const isThere = deputies.get(id)?.isGone === false;
+    if (isClosed) return;
+    const isThere = deputies.get(id)?.isGone !== true;
     deputies.delete(id);
     table.remove(id, isThere ? last : undefined);
   }
 
   /** Gives up a job: its deputy ends as if the job had been killed. */
   function giveUp(id: JobId, why: string): void {
+    if (isClosed) return;
     log('warn', 'job.lost', { job: id, reason: why });
     const error = new FarmError('job.lost', `the job is lost: ${why}`);
     deputies.get(id)?.end(lostStatus, error);

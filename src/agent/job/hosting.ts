@@ -23,9 +23,10 @@ export function hostJobs({ self, link, versions, now, log }: ThisNode, engine: J
   const jobs = new Map<JobId, Hosted>();
   /** Jobs that have ended, until their home knows how. */
   const ended = new Set<Hosted>();
-  /** Jobs that do not run here, but may at any moment. */
+  /** Jobs that are not taken yet, but may be at any moment. */
   const undecided = new Set<{ readonly id: JobId; readonly holds: Holds }>();
   const listeners: ((id: JobId) => void)[] = [];
+  let hasLeft = false;
 
   /** Reports that a job has come or gone, or that its home has to hear of it anew. */
   function changed(id: JobId): void {
@@ -40,6 +41,7 @@ export function hostJobs({ self, link, versions, now, log }: ThisNode, engine: J
     if (luggage.features !== undefined && lacking(luggage.features, versions.features).length > 0) hosted.fewerFeatures = luggage.features;
     jobs.set(job.spec.id, hosted);
     writeDown(hosted, now());
+    if (hasLeft) void leaveOne(hosted); // an adoption or a move has outlasted the agent's patience
     void job.ended.then(async () => {
       ended.add(hosted);
       forget(hosted);
@@ -57,7 +59,7 @@ export function hostJobs({ self, link, versions, now, log }: ThisNode, engine: J
   }
 
   /** Does work at whose end a job may run here. Meanwhile nobody is told that this node has nothing of the job. */
-  async function expecting(id: JobId, work: () => Promise<void>, holds: 'given' | 'stands' = 'stands'): Promise<void> {
+  async function expecting(id: JobId, work: () => Promise<void>, holds: Holds = 'stands'): Promise<void> {
     const entry = { id, holds };
     undecided.add(entry);
     await work().finally(() => undecided.delete(entry));
@@ -66,7 +68,7 @@ export function hostJobs({ self, link, versions, now, log }: ThisNode, engine: J
   /** Throws unless `from` is the home of the job, and this node takes the job. */
   function admit(from: number, { home }: JobSpec): void {
     if (home !== from) throw new FarmError('job.home', `node ${from} sends a job of node ${home}`);
-    if (home !== self && isBlocked())
+    if (hasLeft || (home !== self && isBlocked()))
       throw new FarmError('job.refused', `node ${self} takes no jobs of other nodes`, 'somebody sits there, or mosctl noblock there allows them');
   }
 
@@ -101,10 +103,15 @@ export function hostJobs({ self, link, versions, now, log }: ThisNode, engine: J
     await hosted.job.ended;
   }
 
-  /** Leaves the jobs to the next agent; they run on. A job that cannot be written down, because memory is full, is left as if this agent had been killed. */
+  /** A job that cannot be written down, because memory is full, is left as if this agent had been killed. */
+  function leaveOne({ job, attached }: Hosted): Promise<void> {
+    return attached.leave().catch((error: unknown) => log('warn', 'job.unkept', { job: job.spec.id, reason: sentence(error) }));
+  }
+
+  /** Leaves the jobs to the next agent; they run on. */
   async function leave(): Promise<void> {
-    const unkept = (id: JobId) => (error: unknown) => log('warn', 'job.unkept', { job: id, reason: sentence(error) });
-    await Promise.all(attached().map((hosted) => hosted.attached.leave().catch(unkept(hosted.job.spec.id))));
+    hasLeft = true;
+    await Promise.all(attached().map(leaveOne));
   }
 
   answer(link, startCall, (from, { spec, options }) => {
@@ -114,7 +121,9 @@ export function hostJobs({ self, link, versions, now, log }: ThisNode, engine: J
 
   answer(link, discardCall, async (from, { job: id, home }) => {
     if (home !== from || homeOf(id) !== from) throw new FarmError('job.home', `node ${from} discards a job of another`);
-    for (const hosted of attached()) if (hosted.job.spec.id === id) await discard(hosted);
+    const hosted = attached().find(({ job }) => job.spec.id === id);
+    if (hosted !== undefined) await discard(hosted);
+    else if (holds(id) !== 'none') throw new FarmError('job.starting', `node ${self} does not know yet whether the job runs there`, 'say it again in a second');
   });
 
   return {

@@ -19,21 +19,20 @@ export interface ThisNode {
   readonly others: () => readonly number[];
   /** Returns the milliseconds of a clock that does not step. */
   readonly now: () => number;
-  /** Runs a function later, unless the agent has ended. Returns a function that cancels this. */
-  readonly after: (milliseconds: number, run: () => void) => () => void;
+  /** Runs a function later, unless the agent has ended. */
+  readonly after: (milliseconds: number, run: () => void) => void;
   readonly log: Log;
 }
 
-/** Begins a round at regular times, except while the last one is still at work. Returns a function that ends the rounds. */
-export function rounds({ after }: Pick<ThisNode, 'after'>, every: number, round: () => Promise<void>, failed: (reason: string) => void): () => void {
+/** Begins a round at regular times, except while the last one is still at work. */
+export function rounds({ after }: Pick<ThisNode, 'after'>, every: number, round: () => Promise<void>, failed: (reason: string) => void): void {
   let isBusy = false;
-  let cancel = after(every, begin);
+  after(every, begin);
   async function begin(): Promise<void> {
-    cancel = after(every, begin);
+    after(every, begin);
     if (isBusy) return;
     isBusy = true;
     await round().catch((error: unknown) => failed(sentence(error)));
     isBusy = false;
   }
-  return () => cancel();
 }

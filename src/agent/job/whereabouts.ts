@@ -23,7 +23,7 @@ export async function fateAt({ self, link, log }: ThisNode, node: number, job: J
     // The job may have ended there, or gone on: its home knows.
     const at = await ask(link, homeOf(job), homeCall, { job });
     if (!at.known) return 'runs-there';
-    if (at.where === node && isOff) return undefined; // the job ran there; its home gives it up, or makes it again
+    if (at.where === undefined || (at.where === node && isOff)) return undefined; // the job ran there; its home gives it up, or makes it again
     return at.where === self || at.where === node ? 'gone' : 'runs-there';
   } catch (error) {
     log('debug', 'move.unheard', { to: node, message: holdsCall.name, reason: sentence(error) });

@@ -180,9 +180,13 @@ export function depart({ link, now }: ThisNode, hosted: Hosted, options: Departu
       sending?.close();
       await over;
       control?.destroy();
-      await frozen?.thaw();
-      if (detached) attached.resume();
-      else if (paused) attached.unpause();
+      try {
+        await frozen?.thaw();
+      } finally {
+        // A job that was killed meanwhile cannot be thawed, and its home has to hear of its end.
+        if (detached) attached.resume();
+        else if (paused) attached.unpause();
+      }
     },
     /** Removes the copy here, because the job runs elsewhere. Settles when the copy is gone. */
     async discard(): Promise<MoveFigures> {

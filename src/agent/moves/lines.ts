@@ -13,15 +13,10 @@ export function readerOf(stream: Readable) {
   const chunks: AsyncIterator<Buffer> = stream.iterator({ destroyOnReturn: false });
   let held: Buffer = Buffer.alloc(0);
 
-  /** Waits for more bytes. Returns false at the end of the stream. */
-  async function hasMore(): Promise<boolean> {
-    const next = await chunks.next();
-    if (next.done !== true) held = held.length === 0 ? next.value : Buffer.concat([held, next.value]);
-    return next.done !== true;
-  }
-
   async function more(): Promise<void> {
-    if (!(await hasMore())) throw new FarmError('link.down', 'the connection of the move ended');
+    const next = await chunks.next();
+    if (next.done === true) throw new FarmError('link.down', 'the connection of the move ended');
+    held = held.length === 0 ? next.value : Buffer.concat([held, next.value]);
   }
 
   /** Yields the next `length` bytes as they come. */
@@ -37,7 +32,6 @@ export function readerOf(stream: Readable) {
 
   return {
     pieces,
-    isAtEnd: async (): Promise<boolean> => held.length === 0 && !(await hasMore()),
     /** Returns what `read` makes of the next line's JSON. Throws `WireError` `line`. */
     async line<Value>(read: (value: unknown) => Value): Promise<Value> {
       while (!held.includes(10)) {

@@ -57,10 +57,7 @@ const others = (self: number) => nodes.filter((node) => node !== self && !links.
 const log = (_level: string, event: string): void => void events.push(event);
 
 function nodeAt(self: number): ThisNode {
-  const after: ThisNode['after'] = (_milliseconds, run) => {
-    waits.push(run);
-    return () => {};
-  };
+  const after: ThisNode['after'] = (_milliseconds, run) => void waits.push(run);
   return fakeNode(self, { link: links.of(self), versions: { ...versions, ...bad.get(self) }, others: () => others(self), after, log });
 }
 
@@ -323,7 +320,6 @@ describe('when the home of a job is lost', () => {
     for (const self of [2, 3, 4]) {
       const after: ThisNode['after'] = (milliseconds, run) => {
         turns.push({ after: milliseconds, run });
-        return () => {};
       };
       restorerAt(self);
       orphanRestorer({ ...nodeAt(self), after }, store, async () => void adopted.push(self))(home);

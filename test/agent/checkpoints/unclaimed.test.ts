@@ -106,13 +106,15 @@ describe('a home that was booted anew', () => {
     const mine = await checkpointed(1, 0);
     await checkpointed(3, 0);
     await checkpointed(1, 0, jobSpec(1, 101, { id: jobIdOf(1, { pid: 101, start: 5 }) })); // a job of this boot
+    const damaged = await checkpointed(1, 0, jobSpec(1, 10));
+    mkdirSync(join(directory, damaged, 'life.1'));
+    writeFileSync(join(directory, damaged, 'life.1/spec.json'), '{');
     const adopted: string[] = [];
     const waits: number[] = [];
     const holds = ['runs', 'none'];
     const after: ThisNode['after'] = (milliseconds, act) => {
       waits.push(milliseconds);
-      const due = setImmediate(act);
-      return () => clearImmediate(due);
+      setImmediate(act);
     };
     const node = nodeOf(
       1,
@@ -121,6 +123,6 @@ describe('a home that was booted anew', () => {
     );
     orphanRestorer({ ...node, after }, store, async ({ id }) => void adopted.push(id))(1);
     await expect.poll(() => adopted).toEqual([mine]);
-    expect(waits).toEqual([20_000, 0, 5000]);
+    expect(waits).toEqual([20_000, 0, 0, 0, 0, 5000]);
   });
 });

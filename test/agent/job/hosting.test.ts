@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { hostJobs } from '../../../src/agent/job/hosting.ts';
-import { noWishes } from '../../../src/agent/messages/luggage.ts';
+import { firstLuggage, noWishes } from '../../../src/agent/messages/luggage.ts';
 import { FakeEngine, FakeWorld, fakeAttach, jobSpec } from '../../support/fake-engine.ts';
 import { fakeHosting, fakeNode } from '../../support/fake-node.ts';
 import { settle } from '../../support/virtual-timers.ts';
@@ -37,4 +37,13 @@ test.each([
   const hosting = hostJobs(fakeNode(1), new FakeEngine(new FakeWorld(), 1), fakeAttach, () => true);
   expect(() => hosting.admit(from, job)).toThrow(expect.objectContaining({ code }));
   expect(() => hosting.admit(1, jobSpec(1, 100))).not.toThrow();
+});
+
+test('a job that comes after the agent has left its jobs is left, too, and no further one is admitted', async () => {
+  const left: string[] = [];
+  const hosting = fakeHosting(fakeNode(1), new FakeWorld(), (job, from) => ({ ...fakeAttach(job, from), leave: async () => void left.push(job.spec.id) }));
+  await hosting.leave();
+  hosting.take(await hosting.engine.start(spec), undefined, firstLuggage(noWishes));
+  expect(left).toEqual([spec.id]);
+  expect(() => hosting.admit(2, spec)).toThrow('takes no jobs');
 });

@@ -101,7 +101,7 @@ describe('pages on the wire', () => {
   });
 
   test.each([3, 6])('pages that end after %i bytes of a frame are an error', async (length) => {
-    await expect(read(frame(0, Buffer.from('abc')).subarray(0, length), 64)).rejects.toMatchObject({ code: 'link.down' });
+    await expect(read(frame(0, Buffer.from('abc')).subarray(0, length), 64)).rejects.toMatchObject({ code: 'frame' });
   });
 
   test('pages that the network does not take are an error', async () => {

@@ -2,11 +2,12 @@
 
 import { describe, expect, test } from 'vitest';
 import type { Found } from '../../../src/agent/criu/taking-over.ts';
+import { takeFound } from '../../../src/agent/home/found-jobs.ts';
+import type { HomeJob } from '../../../src/agent/home/home-table.ts';
 import type { FrozenJob, RunningJob } from '../../../src/agent/job/types.ts';
 import type { Link } from '../../../src/agent/link/link.ts';
 import type { Holds } from '../../../src/agent/messages/jobs.ts';
 import type { Wishes } from '../../../src/agent/messages/luggage.ts';
-import { takeFound } from '../../../src/agent/moves/found-jobs.ts';
 import { FakeWorld, jobSpec } from '../../support/fake-engine.ts';
 import { FakeLinks } from '../../support/fake-links.ts';
 import { clockOf, fakeHosting, fakeNode } from '../../support/fake-node.ts';
@@ -35,7 +36,8 @@ async function nodeWith(found: (job: RunningJob, frozen: FrozenJob) => Found, an
     thaw: async () => void happened.push('thawed'),
     discard: async () => void happened.push('discarded'),
   };
-  await takeFound(node, hosting, [found(await hosting.engine.start(spec), frozen)], () => wishes);
+  const jobs = new Map(wishes === undefined ? [] : [[id, { options: wishes } as HomeJob]]);
+  takeFound(node, hosting, { jobs }, [found(await hosting.engine.start(spec), frozen)]);
   await settle();
   return { happened, timers, hosting };
 }
@@ -52,6 +54,7 @@ describe('a job that was given away before its agent was killed', () => {
     ['the copy here goes if the job has ended on the other node', { ...nothingThere, 'job.home': [{ known: false }] }, ['discarded'], 'none'],
     ['nothing is decided while the job stands on the other node', { 'job.holds': [{ holds: 'stands' }] }, [], 'given'],
     ['nothing is decided while the other node is silent', {}, [], 'given'],
+    ['nothing is decided if the home does not say where the job is', { ...nothingThere, 'job.home': [{ known: true }] }, [], 'given'],
     ['nothing is decided while the home of the job is silent', nothingThere, [], 'given'],
   ])('%s', async (_name, answers, expected, holds) => {
     const { happened, hosting } = await nodeWith(given, answers);

@@ -9,31 +9,35 @@ import type { Hosting } from '../job/hosting.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import type { RunningJob } from '../job/types.ts';
 import { fateAt } from '../job/whereabouts.ts';
-import type { Wishes } from '../messages/luggage.ts';
+import type { Holds } from '../messages/jobs.ts';
 import { firstLuggage, noWishes } from '../messages/luggage.ts';
+import type { HomeTable } from './home-table.ts';
 
 /** Pause before another node is asked again, and before a job is looked at again that could not be read, in milliseconds. */
 const [askPause, readPause] = [2000, 60_000];
 
-/** Settles when the jobs that surely run here are taken. `wishesOf` returns the wishes of a job of this home. */
-export async function takeFound(node: ThisNode, hosting: Hosting, found: readonly Found[], wishesOf: (id: JobId) => Wishes | undefined): Promise<void> {
+/** Takes all jobs at once, so that every answer of this node about them is true from the first one on. */
+export function takeFound(node: ThisNode, hosting: Hosting, table: Pick<HomeTable, 'jobs'>, found: readonly Found[]): void {
   const { after, log } = node;
   const pause = (milliseconds: number) => new Promise<void>((resolve) => after(milliseconds, resolve));
 
+  const failed = (error: unknown): void => log('error', 'move.stuck', { reason: sentence(error) });
+
   function goOn(job: RunningJob): void {
     const luggage = job.notes.packed() ?? firstLuggage(noWishes);
-    hosting.take(job, 'found', { ...luggage, wishes: wishesOf(job.spec.id) ?? luggage.wishes });
+    hosting.take(job, 'found', { ...luggage, wishes: table.jobs.get(job.spec.id)?.options ?? luggage.wishes });
   }
 
-  async function settle(one: Found | undefined): Promise<void> {
-    if (one?.kind === 'running') goOn(one.job);
-    else if (one?.kind === 'arrived') await one.arriving.drop();
-    else if (one?.kind === 'given') void hosting.expecting(one.job.spec.id, () => untilDone(askPause, () => decide(one)), 'given');
-    else if (one !== undefined) void hosting.expecting(one.id, () => pause(readPause).then(() => untilDone(readPause, () => lookAgain(one))));
+  function settle(one: Found): void {
+    const meanwhile = (id: JobId, holds: Holds, work: () => Promise<void>): void => void hosting.expecting(id, work, holds).catch(failed);
+    if (one.kind === 'running') goOn(one.job);
+    else if (one.kind === 'arrived') meanwhile(one.spec.id, 'stands', () => one.arriving.drop());
+    else if (one.kind === 'given') meanwhile(one.job.spec.id, 'given', () => untilDone(askPause, () => decide(one)));
+    else meanwhile(one.id, 'stands', () => pause(readPause).then(() => untilDone(readPause, () => lookAgain(one))));
   }
 
   async function untilDone(between: number, attempt: () => Promise<boolean>): Promise<void> {
-    while (!(await attempt().catch((error: unknown) => void log('error', 'move.stuck', { reason: sentence(error) })))) await pause(between);
+    while (!(await attempt().catch(failed))) await pause(between);
   }
 
   async function decide({ job, frozen, to }: Found & { readonly kind: 'given' }): Promise<boolean> {
@@ -46,9 +50,9 @@ export async function takeFound(node: ThisNode, hosting: Hosting, found: readonl
 
   async function lookAgain({ again }: Found & { readonly kind: 'unreadable' }): Promise<boolean> {
     const one = await again();
-    if (one?.kind !== 'unreadable') await settle(one);
+    if (one !== undefined && one.kind !== 'unreadable') settle(one);
     return one?.kind !== 'unreadable';
   }
 
-  for (const one of found) await settle(one);
+  for (const one of found) settle(one);
 }
