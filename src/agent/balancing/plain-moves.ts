@@ -3,6 +3,7 @@
 import { decide, type UnderWay } from '../../cluster/balancing/balance.ts';
 import { decisionText } from '../../cluster/balancing/decision-text.ts';
 import type { Job } from '../../cluster/balancing/job.ts';
+import { isPassing } from '../../cluster/balancing/job.ts';
 import type { JobId } from '../../cluster/job-id.ts';
 import { deputyOf } from '../home/specification.ts';
 import type { ThisNode } from '../job/this-node.ts';
@@ -40,7 +41,7 @@ export function plainMoves(
     const candidates = plain.candidates(machine.background >= busyLeast).filter(({ id }) => !jobs.some((job) => job.id === id));
     if (candidates.length === 0) return undefined;
     const background = Math.max(0, machine.background - candidates.reduce((sum, { cpu }) => sum + cpu, 0));
-    const held = jobs.map((job) => ({ ...job, cantMove: ['jobs have had their turn'] }));
+    const held = jobs.filter((job) => !isPassing(job, machine.id)).map((job) => ({ ...job, cantMove: ['jobs have had their turn'] }));
     const decision = decide({ ...machine, background }, [...held, ...candidates], scene.views(), underWay(), now());
     // An adoption needs memory, so it is no remedy for a shortage.
     if (decision.kind !== 'move' || decision.reason !== 'cost') return decisionText(decision.kind === 'move' ? { kind: 'stay', why: 'no-job' } : decision);

@@ -3,8 +3,8 @@
 // et al.); docs/balancing.md for people, docs/decisions/balancing.md for the reasons.
 
 import type { AdminFlags } from '../entry.ts';
-import { type Demand, type Machine, marginal, plus, released, type Scale, scaleOf } from './cost.ts';
-import { type Job, residencyOf } from './job.ts';
+import { type Demand, type Machine, marginal, minus, plus, released, type Scale, scaleOf } from './cost.ts';
+import { isPassing, type Job, residencyOf } from './job.ts';
 import { type MoveRates, moveTime } from './move-time.ts';
 import type { NodeView } from './node-view.ts';
 import { comesBack, open, pairs, type Situation, type Target, targetsOf } from './situation.ts';
@@ -70,7 +70,11 @@ export function decide(own: Own, jobs: readonly Job[], views: readonly NodeView[
   const rest = { ...situation, movable: free };
   // Moving jobs away because memory is short (memory ushering) comes first and alone: until that is over, moves for load would compete for the same network.
   if (shortage(own, jobs, leaving) > 0) return usher(rest, shortage(own, jobs, leaving)) ?? { kind: 'stay', why: 'no-node' };
-  return clearForOwner(rest) ?? regret(rest) ?? lighten(rest) ?? { kind: 'stay', why: 'settled' };
+  // No job leaves its home to make room for a guest, even if the guest has to stay for some more seconds.
+  const alone = movable.filter((job) => isPassing(job, own.id)).reduce((machine, job) => minus(machine, demandAt(job, own.id)), self);
+  const guests = { ...rest, movable: free.filter(({ home }) => home !== own.id) };
+  const atHome = { ...rest, self: alone, movable: free.filter(({ home }) => home === own.id) };
+  return clearForOwner(rest) ?? regret(rest) ?? lighten(guests) ?? lighten(atHome) ?? { kind: 'stay', why: 'settled' };
 }
 
 /** Returns false if the job has to stay because it has come only lately, or because of the flag lstay. */
@@ -132,24 +136,19 @@ function regret({ own, self, movable, targets }: Situation): Decision | undefine
   return undefined;
 }
 
-/**
- * Finds the move after which the cluster costs less. Guests are considered before the owner's jobs, and the second most loaded one first: the most loaded one
- * would take the trouble along (Kerrighed).
- */
+/** Finds the move after which the cluster costs less. The second most loaded job is considered first: the most loaded one would take the trouble along (Kerrighed). */
 function lighten(situation: Situation): Decision | undefined {
   const { own, self } = situation;
   const movable = situation.movable.filter((job) => lasts(job, own, self) >= moveTime(job, own.rates).frozen);
-  for (const jobs of [movable.filter(({ home }) => home !== own.id), movable.filter(({ home }) => home === own.id)]) {
-    let looked = 0;
-    for (const job of secondFirst(jobs).slice(0, triedMax)) {
-      const best = cheapest(job, situation, stability);
-      if (best === undefined) continue; // this job has nowhere to go, which says little about the others
-      if (pays(job, best, situation) && helps(job, best, situation) && gain(job, best, situation, stability) > 0) {
-        return { kind: 'move', job: job.id, to: best.view.id, reason: 'cost' };
-      }
-      looked += 1;
-      if (looked === candidatesMax) break;
+  let looked = 0;
+  for (const job of secondFirst(movable).slice(0, triedMax)) {
+    const best = cheapest(job, situation, stability);
+    if (best === undefined) continue; // this job has nowhere to go, which says little about the others
+    if (pays(job, best, situation) && helps(job, best, situation) && gain(job, best, situation, stability) > 0) {
+      return { kind: 'move', job: job.id, to: best.view.id, reason: 'cost' };
     }
+    looked += 1;
+    if (looked === candidatesMax) break;
   }
   return undefined;
 }

@@ -40,6 +40,11 @@ export interface Job {
   readonly recalled: boolean;
 }
 
+/** Returns true for a guest of `node` that is free to go on to any other node. */
+export function isPassing({ home, locked, cantMove, allowed }: Job, node: number): boolean {
+  return home !== node && !locked && cantMove.length === 0 && allowed === undefined;
+}
+
 /** Thousandths of a statistic that are left after one interval of `setdecay`: openMosix's slow and fast. nodecay keeps all of it. */
 export const decayKeeps = { none: 1000, slow: 975, fast: 926 } as const;
 

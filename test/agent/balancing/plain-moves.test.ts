@@ -11,7 +11,7 @@ import { noFlags } from '../../../src/cluster/entry.ts';
 const memory = { total: 2 ** 30, usable: 2 ** 29 };
 
 /** Returns the pids that are adopted in five rounds, while no adoption ends, on a node with `count` loops and two idle neighbours. */
-function adoptedOf(count: number, more: Partial<Job> = {}, own = {}): readonly number[] {
+function adoptedOf(count: number, more: Partial<Job> = {}, own = {}, guests = 0): readonly number[] {
   const asked: number[] = [];
   const loops = Array.from({ length: count }, (_, index): Job => {
     const past = { used: 5000, since: Number.NEGATIVE_INFINITY, moves: 0, left: [], dirtyRate: 0, traffic: { node: 1, ratio: 0 }, recalled: false };
@@ -20,7 +20,7 @@ function adoptedOf(count: number, more: Partial<Job> = {}, own = {}): readonly n
   const scene: Scene = {
     own: () => ({ id: 1, flags: noFlags, cpus: 1, speed: 10_000, background: count, memory, memoryPressure: 0, rates: ratesFirst, ...own }),
     views: () => [2, 3].map((id) => ({ id, age: 0, flags: noFlags, speed: 10_000, cpus: 1, load: 0, memory })),
-    ...{ jobs: () => [], underWay: () => nothingUnderWay },
+    ...{ jobs: () => loops.slice(0, guests).map((loop) => ({ ...loop, id: `2-${loop.id}`, home: 2 })), underWay: () => nothingUnderWay },
   };
   const moves = plainMoves({ now: () => 0 }, { candidates: () => loops, adopt: (pid) => new Promise(() => asked.push(pid)) }, scene, async () => {});
   for (let round = 0; round < 5; round += 1) moves.round();
@@ -29,6 +29,10 @@ function adoptedOf(count: number, more: Partial<Job> = {}, own = {}): readonly n
 
 test('of six loops one is adopted for each idle node at a time', () => {
   expect(new Set(adoptedOf(6)).size).toBe(2);
+});
+
+test('a loop is not adopted to make room for a guest', () => {
+  expect(adoptedOf(1, {}, {}, 1)).toEqual([]);
 });
 
 test.each([
