@@ -43,7 +43,7 @@ export async function bench({ rounds, seconds }: { readonly rounds: number; read
 }
 
 async function commands({ on }: ThreeNodes, rounds: number): Promise<void> {
-  await on('n1', 'mosrun sleep 3600 & export JOB=$!; until [ -e /hpc/jobs/$JOB ]; do sleep 1; done');
+  await on('n1', 'mosrun sleep 3600 & export JOB=$!; until [ -e /hpc/jobs/$JOB ] && mosctl isup n3 > /dev/null; do sleep 1; done');
   /** Returns the median, without the first run, which reads the programs from the server. */
   const timed = async (line: string): Promise<string> => {
     const said = await on('n1', `timed ${rounds} '${line}'`, 300);
@@ -53,6 +53,10 @@ async function commands({ on }: ThreeNodes, rounds: number): Promise<void> {
   };
   console.log('| command | s | by Node.js, s |\n|---|---:|---:|');
   for (const line of tools) console.log(`| \`${line}\` | ${await timed(line)} | ${await timed(`FARM_HPC=/hpc ${line}`)} |`);
+  const once = async (line: string): Promise<string> => Number(await on('n1', `timed 0 '${line}'`, 300)).toFixed(2);
+  console.log(`| the first move between two nodes, of \`sleep\` | ${await once('migrate $JOB n3')} | |`);
+  console.log(`| that job home and back, two moves | ${await timed('migrate $JOB home && migrate $JOB n3')} | |`);
+  await on('n1', 'migrate $JOB home', 300);
   for (const line of others) console.log(`| \`${line}\` | ${await timed(line)} | |`);
 }
 

@@ -1,7 +1,6 @@
 // Starts migration on this node: joins the engine, the deputies, the moves and the checkpoints, and serves /hpc.
 
 import { readFileSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import { freemem, hostname, totalmem } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -121,7 +120,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
   const ending = new AbortController();
   const node = await thisNode(options, ending.signal);
   const nodes = () => [...options.map().addresses].map(([id, address]) => ({ id, address, name: options.names().get(address) ?? address }));
-  const facts = async (): Promise<HomeFacts> => ({ home: self, hostname: hostname(), mounts: await mountsOf(image), image });
+  const facts = (): HomeFacts => ({ home: self, hostname: hostname(), mounts: mountsOf(image), image });
   const machine = () => machineOf(options);
   const isOwn = (spec: JobSpec, mount: string): boolean => mount === mfsPlace || (mount === programs && image !== '' && spec.image === image);
 
@@ -226,8 +225,8 @@ function machineOf({ measures, state, sampler, way }: MigrationOptions): Machine
 }
 
 /** Returns the mounts of this node that a job sees. */
-async function mountsOf(image: string): Promise<readonly string[]> {
-  const mounts = jobMounts(await readFile('/proc/self/mountinfo', 'utf8'), notForJobs);
+function mountsOf(image: string): readonly string[] {
+  const mounts = jobMounts(readFileSync('/proc/self/mountinfo', 'utf8'), notForJobs);
   return image === '' || mounts.includes(programs) ? mounts : [programs, ...mounts];
 }
 

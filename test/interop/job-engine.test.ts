@@ -166,3 +166,11 @@ test('a program may see another name', async () => {
   await shows('odd one -c');
   expect(await job.ended).toMatchObject({ status: 0 });
 });
+
+test('files in /dev/shm count as the memory of a job, since they move with it', async () => {
+  const { job, shows } = await start({ args: ['sh', '-c', 'head -c 20M /dev/zero > /dev/shm/big; echo made; exec sleep 1000'] });
+  await shows('made\n');
+  expect(Math.floor((await job.usage()).memory / 2 ** 20)).toBe(20);
+  await job.signal('SIGKILL');
+  await job.ended;
+});

@@ -43,7 +43,7 @@ answer(link, holdsCall, (_from, { job }) => ({ holds: hosting.holds(job) }));
 const home = openHome(node, join(directory, '../homes'));
 const deputies = takeDeputies(node, home, {
   ...{ directory, startHere: hosting.start, restore: notHere, ended() {} },
-  facts: async () => ({ home: self, hostname: `n${id}`, mounts: [], image: '' }),
+  facts: () => ({ home: self, hostname: `n${id}`, mounts: [], image: '' }),
   nodes: () => [...addresses].map(([other, address]) => ({ id: other, address, name: `n${other}.farm.lan` })),
   async place() {
     while (existsSync(join(directory, '../undecided'))) await delay(20);

@@ -39,7 +39,7 @@ export interface AdoptionsOptions extends AdoptOptions {
   readonly which: Exclude<Adopting, 'off'>;
   readonly hosting: Pick<Hosting, 'take'>;
   readonly table: HomeTable;
-  readonly facts: () => Promise<HomeFacts>;
+  readonly facts: () => HomeFacts;
   /** Returns the bytes of memory that are free. */
   readonly free: () => number;
 }
@@ -146,7 +146,7 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
     await checkUntouched(tree);
     const wishes = { ...noWishes, locked: locks.has(pid) };
     const caller = await callerOf(pid, true);
-    const described = specOf({ id: jobIdOf(self, caller), caller, streams: 'separate' }, { args: caller.args.slice(0, wordsMax) }, await options.facts());
+    const described = specOf({ id: jobIdOf(self, caller), caller, streams: 'separate' }, { args: caller.args.slice(0, wordsMax) }, options.facts());
     const spec = { ...described, environment: [], adopted: true };
     // The job is entered before the process becomes the deputy, which no agent would take in otherwise.
     const job = await adopt(spec, one.start, () => options.table.enter(spec, wishes, self), options).catch((error: unknown) => {

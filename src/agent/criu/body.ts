@@ -3,7 +3,8 @@
 
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, rm } from 'node:fs/promises';
+import { mkdirSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { isJobId, type JobId } from '../../cluster/job-id.ts';
@@ -38,18 +39,18 @@ export interface Place {
 }
 
 /** Makes the directory and the cgroup for a job that is not here yet. Throws FarmError `job.id`, `job.exists`. */
-export async function makePlace(places: Places, id: JobId): Promise<Place> {
+export function makePlace(places: Places, id: JobId): Place {
   if (!isJobId(id)) throw new FarmError('job.id', `"${id.slice(0, 80)}" is no job's id`);
   const directory = join(places.jobs, id);
   const cgroup = cgroupOf(places, id);
   try {
-    await mkdir(directory, { mode: 0o700 });
+    mkdirSync(directory, { mode: 0o700 });
   } catch (error) {
     if (systemCode(error) === 'EEXIST') throw new FarmError('job.exists', `job ${id} is here already`, 'a job has one copy');
     throw error;
   }
-  await mkdir(join(directory, 'root'), { mode: 0o700 });
-  await cgroup.make();
+  mkdirSync(join(directory, 'root'), { mode: 0o700 });
+  cgroup.make();
   return { directory, cgroup };
 }
 

@@ -27,6 +27,9 @@ export function callsWord(): string {
   return numbers.join();
 }
 
+/** The working directory of a job's first process. By it the agent sees how full this tmpfs is, without a look at the job's root, which would wait for the home. */
+export const sharedMemory = '/dev/shm';
+
 /**
  * Script that makes a job's first process, in new namespaces for pids, mounts, IPC, host name and time, and gives it the view of its home node. Arguments: the
  * numbers of the calls, the job's cgroup, the home's root as this node sees it, the directory to which that root is bound, the host name, the node's /dev for
@@ -70,7 +73,7 @@ mount_at("sysfs", "sys", "sysfs", $ro | $nosuid | $nodev | $noexec, "");
 my $here = ".";
 syscall($pivot, $here, $here) == 0 or give_up("pivot_root: $!");
 syscall($unmount, $here, $detach) == 0 or give_up("umount of the node's root: $!");
-chdir "/" or give_up("/: $!");
+chdir "${sharedMemory}" or give_up("${sharedMemory}: $!");
 exec {"/bin/sh"} "sh", "-c", $ENV{FARM_MAIN}, "farm-job", @words or give_up("/bin/sh: $!");`;
 
 /**

@@ -1,12 +1,12 @@
 // A job that runs on this node: its streams, its signals, its end, and its departure to another node.
 
-import { writeFileSync } from 'node:fs';
+import { readlinkSync, statfsSync, writeFileSync } from 'node:fs';
 import { readFile, readlink, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
 import { FarmError } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
-import { ifGone } from '../job/absence.ts';
+import { ifGone, unlessGone } from '../job/absence.ts';
 import { type JobNotes, jobNotes } from '../job/notes.ts';
 import type { FrozenJob, Round, RunningJob, TakePages, Usage } from '../job/types.ts';
 import { equal, last } from '../machine/precedence.ts';
@@ -17,6 +17,7 @@ import { InputPipe, lyingIn, OutputPipe } from '../streams/pipes.ts';
 import { endProcess, type Places, removePlace } from './body.ts';
 import { Dumps } from './dumps.ts';
 import type { Sides } from './holder.ts';
+import { sharedMemory } from './init.ts';
 import { instructionsOf } from './instructions.ts';
 import { imagesIn, lineOf } from './job-directory.ts';
 import type { Body } from './job-record.ts';
@@ -96,7 +97,7 @@ export class Job implements RunningJob {
     return {
       cpuTime: used,
       waited,
-      memory: pids.reduce((sum, pid) => sum + parseMemory(textNow(`/proc/${pid}/status`)), 0),
+      memory: pids.reduce((sum, pid) => sum + parseMemory(textNow(`/proc/${pid}/status`)), sharedBytes(this.pid)),
       processes: pids.length,
     };
   }
@@ -243,4 +244,11 @@ export class Job implements RunningJob {
     await this.remove();
     return { status: Number(status), cpuTime };
   }
+}
+
+/** Returns the bytes of the files in a job's /dev/shm, which move with it; 0 if its first process has another working directory. */
+function sharedBytes(first: number): number {
+  const place = `/proc/${first}/cwd`;
+  const used = unlessGone(() => (readlinkSync(place) === sharedMemory ? statfsSync(place) : undefined));
+  return used === undefined ? 0 : (used.blocks - used.bfree) * used.bsize;
 }

@@ -23,7 +23,7 @@ export interface Fresh extends Pick<JobSpec, 'id' | 'streams' | 'window'> {
 export interface BeginningOptions {
   readonly table: HomeTable;
   /** Returns what this node adds to the description of each job. */
-  readonly facts: () => Promise<HomeFacts>;
+  readonly facts: () => HomeFacts;
   /** The nodes that mosrun takes by name. */
   readonly nodes: MapNodes;
   /** Returns the node where this job would do best, for mosrun -b. */
@@ -41,7 +41,7 @@ export async function beginJob({ self, link }: ThisNode, fresh: Fresh, options: 
   if (caller.fault !== undefined) throw caller.fault;
   const run = parseMosrun(caller.name, caller.args, options.nodes);
   if (run.restore !== undefined) return await options.restore(run.restore, fresh, (spec, wishes) => table.enter(spec, wishes, self, 'kept'));
-  const spec = specOf(fresh, run, await options.facts());
+  const spec = specOf(fresh, run, options.facts());
   const nodes = run.place.kind === 'best' ? [...new Set([await options.place(spec, run.options), self])] : namedNodes(run, self);
   const hint = run.place.kind === 'one' && !run.force ? 'mosrun -F goes on anywhere' : undefined;
   for (const node of nodes) {

@@ -1,11 +1,11 @@
 // Talks with one deputy, the process of a mosrun: reads its reports, and tells it how its job ended.
 // A deputy outlives agents.
-
-import { readFile, readlink } from 'node:fs/promises';
+import { readFileSync, readlinkSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { type FarmError, sentence } from '../../base/errors.ts';
 import { endProcess } from '../criu/body.ts';
-import { isInFront, statOf } from '../criu/processes.ts';
+import { isInFront, statOf, textNow } from '../criu/processes.ts';
 import type { HomeStreamsState } from '../job/kept-streams.ts';
 import type { StreamKind, Window } from '../messages/job-spec.ts';
 import type { Ended } from '../messages/streams.ts';
@@ -170,12 +170,10 @@ function windowOf([rows = '', columns = '']: readonly string[]): Window | undefi
 
 /** Throws `FarmError` `job.caller`, and a system error where the process is gone. */
 export async function callerOf(pid: number, isAdopted: boolean): Promise<Caller> {
-  const text = (name: string) => readFile(`/proc/${pid}/${name}`, 'latin1');
-  const link = (of: number | 'self', name: string) => readlink(`/proc/${of}/${name}`, 'latin1');
-  const spaces = ['ns/mnt', 'ns/user'];
-  const [status, stat, limits, cmdline, environ, cwd, own, namespaces, ownNamespaces] = await Promise.all([
-    ...[text('status'), text('stat'), text('limits'), text('cmdline'), text('environ'), link(pid, 'cwd')],
-    ...[readFile('/proc/self/status', 'utf8'), Promise.all(spaces.map((name) => link(pid, name))), Promise.all(spaces.map((name) => link('self', name)))],
-  ] as const);
-  return readCaller(pid, { status, stat, limits, cmdline, environ, cwd, namespaces }, { status: own, namespaces: ownNamespaces }, isAdopted);
+  // Only these two files can wait for a page from the server. The others are read synchronously, at a tenth of the cost.
+  const [cmdline = '', environ = ''] = await Promise.all(['cmdline', 'environ'].map((name) => readFile(`/proc/${pid}/${name}`, 'latin1')));
+  const [status = '', stat = '', limits = ''] = ['status', 'stat', 'limits'].map((name) => readFileSync(`/proc/${pid}/${name}`, 'latin1'));
+  const spacesOf = (of: number | 'self') => ['mnt', 'user'].map((name) => readlinkSync(`/proc/${of}/ns/${name}`));
+  const texts = { status, stat, limits, cmdline, environ, cwd: readlinkSync(`/proc/${pid}/cwd`, 'latin1'), namespaces: spacesOf(pid) };
+  return readCaller(pid, texts, { status: textNow('/proc/self/status'), namespaces: spacesOf('self') }, isAdopted);
 }
