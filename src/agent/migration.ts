@@ -150,7 +150,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
     deputies = takeDeputies(node, home, { ...checkpoints, directory: deputiesDirectory, facts, nodes, place, startHere: hosting.start });
   } catch (error) {
     ending.abort();
-    await hosting.leave();
+    await Promise.all([balancer.close(), hosting.leave()]);
     throw error;
   }
   const findLost = lostFinder(node, { home, hosting, members: table, returns: checkpoints.returns, nodeLost: checkpoints.restoreOrphans });

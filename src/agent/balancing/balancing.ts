@@ -61,7 +61,7 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
   };
   const driver: Driver = openDriver(node, hosting, {
     ...{ incarnation: options.incarnation, fault: options.fault },
-    verdict: (from, offered) => admit(scene.own(), scene.jobs(), scene.underWay(), from, offered),
+    verdict: (from, offered) => (ended ? 'late' : admit(scene.own(), scene.jobs(), scene.underWay(), from, offered)),
     onMoved({ plain, total }) {
       learned = { rates: ratesAfter(rates(), { bytes: plain, total }), at: now() };
     },
@@ -144,7 +144,7 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     thinks: (): string => thinks,
     /** Counts the jobs that are on their way here. */
     arriving: (): number => scene.underWay().arriving.length,
-    /** Begins no more moves, and withdraws those that can still be withdrawn. */
+    /** Begins and accepts no more moves, and withdraws those that can still be withdrawn. */
     async close(): Promise<void> {
       ended = true;
       await driver.withdraw();

@@ -281,6 +281,15 @@ describe('a move that fails', () => {
     expect(world.world.faults).toEqual([]);
   });
 
+  test('a job is not taken by a node whose agent is ending', async () => {
+    const world = worldOf(2);
+    const job = await world.job(1, 100);
+    await world.node(2).balancer.close();
+    world.node(1).following.request(job, 2);
+    await world.seconds(3);
+    expect([world.world.running.get(job), world.asked(job)]).toEqual([1, 'failed: node 2 gave up the move']);
+  });
+
   test('a job whose move failed rests before the balancer tries it again', async () => {
     let tries = 0;
     const world = worldOf(2, {
