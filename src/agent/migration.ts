@@ -185,7 +185,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
     },
   });
   const savable = () => hosting.guests().filter(({ job }) => ['alive', 'suspect'].includes(table.members.get(job.spec.home)?.state ?? ''));
-  const within = (patience: number, work: Promise<unknown> | undefined) => Promise.race([work, delay(patience, undefined, { ref: false })]);
+  const within = (patience: number, work: Promise<unknown>) => Promise.race([work, delay(patience, undefined, { ref: false })]);
 
   log('info', 'migration.started', { criu: node.versions.criu, kernel: node.versions.kernel });
   void checkCriu(log);
@@ -200,8 +200,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
     homes: () => new Set(hosting.guests().map(({ job }) => job.spec.home)),
     async close() {
       ending.abort();
-      await within(movesPatience, plain?.close());
-      await Promise.all([within(movesPatience, balancer.close()), within(checkpointPatience, checkpoints.idle())]);
+      await Promise.all([within(movesPatience, Promise.all([plain?.close(), balancer.close()])), within(checkpointPatience, checkpoints.idle())]);
       deputies.stop();
       await hosting.leave(); // first, so that the jobs of this home that run here say no more
       await deputies.leave();
@@ -209,7 +208,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
   };
 }
 
-/** All timers of the node stop with `ended`, and so do all rounds. */
+/** The timers that `after` has set stop with `ended`, and so do all rounds. */
 async function thisNode({ self: { id: self }, link, log, table, agentVersion, image }: MigrationOptions, ended: AbortSignal): Promise<ThisNode> {
   return {
     ...{ self, link, log, now: () => performance.now(), member: (id) => table.members.get(id) },

@@ -111,7 +111,7 @@ const writeOrigin = ({ directory }: Place, origin: Origin): void => replaceFile(
 
 /** Runs a program in a cgroup that outlives the agent: a process that criu or the injection has half changed would be lost with them. */
 async function apart(group: Cgroup, program: string, args: readonly string[]): Promise<void> {
-  group.make();
+  await group.make();
   await run('sh', ['-c', /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"', group.path, program, ...args], { env: { PATH: systemPath } });
 }
 

@@ -18,7 +18,7 @@ export function cgroupsTop(): string {
 
 /** Puts a process and all its descendants into `held`, and freezes them. Throws `FarmError` `process.immovable`, and what `Cgroup.freeze` throws. */
 export async function holdTree(pid: number, held: Cgroup): Promise<void> {
-  held.make();
+  await held.make();
   const outside = (): readonly number[] => {
     const inside = held.pids();
     return treeOf(pid).filter((each) => !inside.includes(each) && ![undefined, 'Z'].includes(statOf(each)?.state));

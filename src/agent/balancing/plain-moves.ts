@@ -41,7 +41,7 @@ export function plainMoves(
     const candidates = plain.candidates(machine.background >= busyLeast).filter(({ id }) => !jobs.some((job) => job.id === id));
     if (candidates.length === 0) return undefined;
     const background = Math.max(0, machine.background - candidates.reduce((sum, { cpu }) => sum + cpu, 0));
-    const held = jobs.filter((job) => !isPassing(job, machine.id)).map((job) => ({ ...job, cantMove: ['jobs have had their turn'] }));
+    const held = jobs.filter((job) => !isPassing(job, machine.id, now())).map((job) => ({ ...job, cantMove: ['jobs have had their turn'] }));
     const decision = decide({ ...machine, background }, [...held, ...candidates], scene.views(), underWay(), now());
     // An adoption needs memory, so it is no remedy for a shortage.
     if (decision.kind !== 'move' || decision.reason !== 'cost') return decisionText(decision.kind === 'move' ? { kind: 'stay', why: 'no-job' } : decision);

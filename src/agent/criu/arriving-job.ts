@@ -51,7 +51,7 @@ export class Arrival implements ArrivingJob {
   }
 
   static async begin(places: Places, spec: JobSpec, build: Build): Promise<Arrival> {
-    const arrival = new Arrival(places, spec, build, makePlace(places, spec.id));
+    const arrival = new Arrival(places, spec, build, await makePlace(places, spec.id));
     arrival.ends = arrival.prepare();
     arrival.ends.catch(() => {}); // `stand` waits for the same promise and throws the error
     return arrival;

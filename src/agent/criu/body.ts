@@ -39,7 +39,7 @@ export interface Place {
 }
 
 /** Makes the directory and the cgroup for a job that is not here yet. Throws FarmError `job.id`, `job.exists`. */
-export function makePlace(places: Places, id: JobId): Place {
+export async function makePlace(places: Places, id: JobId): Promise<Place> {
   if (!isJobId(id)) throw new FarmError('job.id', `"${id.slice(0, 80)}" is no job's id`);
   const directory = join(places.jobs, id);
   const cgroup = cgroupOf(places, id);
@@ -50,7 +50,7 @@ export function makePlace(places: Places, id: JobId): Place {
     throw error;
   }
   mkdirSync(join(directory, 'root'), { mode: 0o700 });
-  cgroup.make();
+  await cgroup.make();
   return { directory, cgroup };
 }
 

@@ -1,8 +1,9 @@
 // Freezes, counts and kills the processes in a job's cgroup: Documentation/admin-guide/cgroup-v2.rst.
 // The cgroup is not inside of the agent's own, so that it outlives the agent. Its files are read synchronously, at a tenth of the cost: the kernel answers
 // without waiting for anybody.
-import { mkdirSync, rmdirSync, watch } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+
+import { watch } from 'node:fs';
+import { mkdir, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError, systemCode } from '../../base/errors.ts';
@@ -44,8 +45,8 @@ export class Cgroup {
     this.path = path;
   }
 
-  make(): void {
-    mkdirSync(this.path, { recursive: true });
+  async make(): Promise<void> {
+    await mkdir(this.path, { recursive: true });
   }
 
   /** Returns the state of the cgroup. A cgroup that was removed has no processes. */
@@ -152,7 +153,7 @@ export class Cgroup {
   async remove(): Promise<void> {
     for (;;) {
       try {
-        rmdirSync(this.path);
+        await rmdir(this.path);
         return;
       } catch (error) {
         if (systemCode(error) === 'ENOENT') return;

@@ -76,7 +76,7 @@ export async function startDumper(kind: 'pre-dump' | 'dump', body: Body, { direc
     ...(pages === undefined ? [] : ['--page-server', '--ps-socket', String(firstFd)]),
   ];
   const group = dumperOf(body);
-  group.make();
+  await group.make();
   setWeight(dirname(group.path), first);
   const words = ['-c', dumpScript, 'farm-dump', group.path, ...args, '-o', 'criu.log'];
   const { child, ended } = startCriu('sh', words, ['pipe', 'pipe', 'pipe', pages === undefined ? 'ignore' : 'pipe']);

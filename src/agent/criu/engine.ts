@@ -71,7 +71,7 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
   const build = (body: Body, sides: Sides): Job => new Job(places, body, sides, look);
 
   const make: JobEngineService['make'] = async (spec, begin, recorded) => {
-    const place = makePlace(places, spec.id);
+    const place = await makePlace(places, spec.id);
     let held: Held | undefined;
     try {
       held = await startHolder(place.directory, join(places.cgroups, holders), spec.streams === 'separate');

@@ -27,7 +27,7 @@ export function callsWord(): string {
   return numbers.join();
 }
 
-/** The working directory of a job's first process. By it the agent sees how full this tmpfs is, without a look at the job's root, which would wait for the home. */
+/** The working directory of a job's first process. The agent measures this tmpfs through /proc/PID/cwd: a path in the job's root would wait for the home. */
 export const sharedMemory = '/dev/shm';
 
 /**

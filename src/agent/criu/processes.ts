@@ -66,10 +66,11 @@ export function isForegroundStopped(stats: readonly ProcessStat[]): boolean {
   return front.length > 0 && front.every(({ state }) => state === 'T');
 }
 
-/** Returns the memory that a move has to carry, in bytes: the pages that only this process has. */
-export function parseMemory(status: string): number {
+/** Returns the memory that a move has to carry, in bytes: the pages that only this process has, and the shared ones unless `which` says `private`. */
+export function parseMemory(status: string, which: 'all' | 'private' = 'all'): number {
   let kilobytes = 0;
-  for (const [, number] of status.matchAll(/^(?:RssAnon|RssShmem|VmSwap):\s+(\d+) kB$/gm)) kilobytes += Number(number);
+  for (const [, name, number] of status.matchAll(/^(RssAnon|RssShmem|VmSwap):\s+(\d+) kB$/gm))
+    if (which === 'all' || name !== 'RssShmem') kilobytes += Number(number);
   return kilobytes * 1024;
 }
 

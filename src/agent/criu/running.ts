@@ -94,12 +94,10 @@ export class Job implements RunningJob {
   async usage(): Promise<Usage> {
     const { used, waited } = this.body.cgroup.share();
     const pids = this.body.cgroup.pids().filter((pid) => pid !== this.pid);
-    return {
-      cpuTime: used,
-      waited,
-      memory: pids.reduce((sum, pid) => sum + parseMemory(textNow(`/proc/${pid}/status`)), sharedBytes(this.pid)),
-      processes: pids.length,
-    };
+    const statuses = pids.map((pid) => textNow(`/proc/${pid}/status`));
+    const sum = (which: 'all' | 'private'): number => statuses.reduce((bytes, status) => bytes + parseMemory(status, which), 0);
+    // A file in /dev/shm that a process has mapped counts once.
+    return { cpuTime: used, waited, memory: Math.max(sum('all'), sum('private') + sharedBytes(this.pid)), processes: pids.length };
   }
 
   /** Notes the code of a job that has been restored, before it runs. */

@@ -166,6 +166,7 @@ export function takeDeputies(node: ThisNode, home: Home, options: DeputiesOption
   return {
     stop() {
       isClosed = true;
+      home.stop();
       for (const end of watches) end();
     },
     async leave() {

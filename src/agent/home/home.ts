@@ -34,15 +34,14 @@ export function openHome(node: ThisNode, directory: string) {
     return streams;
   }
 
-  /** Removes a job. Its end, `last`, is kept for as long as the deputy's process is there. An agent that has ended leaves all records to the next one. */
+  /** Removes a job. Its end, `last`, is kept for as long as the deputy's process is there. */
   function drop(id: JobId, last: Last): void {
-    if (isClosed) return;
-    const isThere = deputies.get(id)?.isGone !== true;
+    const isThere = isClosed || deputies.get(id)?.isGone !== true;
     deputies.delete(id);
     table.remove(id, isThere ? last : undefined);
   }
 
-  /** Gives up a job: its deputy ends as if the job had been killed. */
+  /** Gives up a job: its deputy ends as if the job had been killed. An agent that is ending leaves that decision to the next one. */
   function giveUp(id: JobId, why: string): void {
     if (isClosed) return;
     log('warn', 'job.lost', { job: id, reason: why });
@@ -68,9 +67,13 @@ export function openHome(node: ThisNode, directory: string) {
     }
   }
 
-  /** Leaves the streams to the next agent. */
-  async function leave(): Promise<void> {
+  /** Takes no more streams, and gives up no more jobs. */
+  function stop(): void {
     isClosed = true;
+  }
+
+  /** Leaves the streams to the next agent; called after `stop`. */
+  async function leave(): Promise<void> {
     for (const [id, deputy] of deputies) {
       try {
         const left = await deputy.leave();
@@ -85,5 +88,5 @@ export function openHome(node: ThisNode, directory: string) {
   answer(link, positionsCall, (_from, { job }) => streamsOf(job).positions() ?? {});
   answer(link, homeCall, (_from, { job }) => ({ known: table.jobs.has(job), where: table.jobs.get(job)?.node }));
 
-  return { table, deputies, streamsOf, drop, giveUp, leave };
+  return { table, deputies, streamsOf, drop, giveUp, stop, leave };
 }

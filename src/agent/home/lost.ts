@@ -55,7 +55,7 @@ export function lostFinder({ self, link, member, now, log }: ThisNode, { home, h
     return true;
   }
 
-  /** Spares a job whose deputy is not back yet, and one that has ended, which only the streams of its deputy tell. */
+  /** Gives up a job, unless its deputy is not back yet, or the job has ended, or it goes on from a checkpoint. */
   function lose(job: HomeJob, why: string): void {
     if (home.deputies.get(job.spec.id)?.streams?.isComplete === false && !returns(job)) home.giveUp(job.spec.id, why);
   }

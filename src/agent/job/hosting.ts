@@ -68,7 +68,8 @@ export function hostJobs({ self, link, versions, now, log }: ThisNode, engine: J
   /** Throws unless `from` is the home of the job, and this node takes the job. */
   function admit(from: number, { home }: JobSpec): void {
     if (home !== from) throw new FarmError('job.home', `node ${from} sends a job of node ${home}`);
-    if (hasLeft || (home !== self && isBlocked()))
+    if (hasLeft) throw new FarmError('job.refused', `node ${self} takes no jobs: its agent is ending`, 'say it again in some seconds');
+    if (home !== self && isBlocked())
       throw new FarmError('job.refused', `node ${self} takes no jobs of other nodes`, 'somebody sits there, or mosctl noblock there allows them');
   }
 

@@ -21,7 +21,7 @@ export interface Carried {
   sent: number;
 }
 
-/** Most bytes that may wait for a stream, whatever its own limit: all that has gathered is written at once. */
+/** Reading pauses once this many bytes wait to be written. */
 const gathered = 2 * frameMax;
 
 /** Writes what `convert` makes of each chunk of `from`, and settles after the end of `from`. Throws what `convert` throws, and `FarmError` `link.down`. */

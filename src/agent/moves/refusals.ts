@@ -8,7 +8,7 @@ const refusals: Readonly<Record<RefusalReason, string>> = {
   memory: 'has not enough free memory',
   owner: 'is needed by its owner',
   load: 'is busier than it seemed',
-  late: 'gave up the move',
+  late: 'gave up the move, or its agent is ending',
   version: 'cannot thaw what this node freezes',
 };
 

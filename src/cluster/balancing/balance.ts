@@ -70,8 +70,8 @@ export function decide(own: Own, jobs: readonly Job[], views: readonly NodeView[
   const rest = { ...situation, movable: free };
   // Moving jobs away because memory is short (memory ushering) comes first and alone: until that is over, moves for load would compete for the same network.
   if (shortage(own, jobs, leaving) > 0) return usher(rest, shortage(own, jobs, leaving)) ?? { kind: 'stay', why: 'no-node' };
-  // No job leaves its home to make room for a guest, even if the guest has to stay for some more seconds.
-  const alone = movable.filter((job) => isPassing(job, own.id)).reduce((machine, job) => minus(machine, demandAt(job, own.id)), self);
+  // No job leaves its home to make room for a guest that may soon go on itself.
+  const alone = movable.filter((job) => isPassing(job, own.id, now)).reduce((machine, job) => minus(machine, demandAt(job, own.id)), self);
   const guests = { ...rest, movable: free.filter(({ home }) => home !== own.id) };
   const atHome = { ...rest, self: alone, movable: free.filter(({ home }) => home === own.id) };
   return clearForOwner(rest) ?? regret(rest) ?? lighten(guests) ?? lighten(atHome) ?? { kind: 'stay', why: 'settled' };

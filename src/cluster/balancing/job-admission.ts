@@ -17,8 +17,8 @@ export interface Offered {
 export const refusalReasons = ['blocked', 'pair', 'full', 'memory', 'owner', 'load', 'late', 'version'] as const;
 
 /**
- * `pair`: another move between the two nodes is under way. `full`: enough jobs arrive already. `late`: the move is over, or was never agreed on. `version`:
- * the frozen job cannot be thawed by this node's programs.
+ * `pair`: another move between the two nodes is under way. `full`: enough jobs arrive already. `late`: the move is over or was never agreed on, or
+ * the agent is ending. `version`: the frozen job cannot be thawed by this node's programs.
  */
 export type RefusalReason = (typeof refusalReasons)[number];
 

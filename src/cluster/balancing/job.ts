@@ -40,9 +40,9 @@ export interface Job {
   readonly recalled: boolean;
 }
 
-/** Returns true for a guest of `node` that is free to go on to any other node. */
-export function isPassing({ home, locked, cantMove, allowed }: Job, node: number): boolean {
-  return home !== node && !locked && cantMove.length === 0 && allowed === undefined;
+/** Returns true for a guest of `node` that is kept there only because it has come lately. */
+export function isPassing({ home, locked, cantMove, since, moves }: Job, node: number, now: number): boolean {
+  return home !== node && !locked && cantMove.length === 0 && now - since < residencyOf(moves);
 }
 
 /** Thousandths of a statistic that are left after one interval of `setdecay`: openMosix's slow and fast. nodecay keeps all of it. */

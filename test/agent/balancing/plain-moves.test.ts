@@ -20,7 +20,7 @@ function adoptedOf(count: number, more: Partial<Job> = {}, own = {}, guests = 0)
   const scene: Scene = {
     own: () => ({ id: 1, flags: noFlags, cpus: 1, speed: 10_000, background: count, memory, memoryPressure: 0, rates: ratesFirst, ...own }),
     views: () => [2, 3].map((id) => ({ id, age: 0, flags: noFlags, speed: 10_000, cpus: 1, load: 0, memory })),
-    ...{ jobs: () => loops.slice(0, guests).map((loop) => ({ ...loop, id: `2-${loop.id}`, home: 2 })), underWay: () => nothingUnderWay },
+    ...{ jobs: () => loops.slice(0, guests).map((loop) => ({ ...loop, id: `2-${loop.id}`, home: 2, since: 0 })), underWay: () => nothingUnderWay },
   };
   const moves = plainMoves({ now: () => 0 }, { candidates: () => loops, adopt: (pid) => new Promise(() => asked.push(pid)) }, scene, async () => {});
   for (let round = 0; round < 5; round += 1) moves.round();
@@ -31,7 +31,7 @@ test('of six loops one is adopted for each idle node at a time', () => {
   expect(new Set(adoptedOf(6)).size).toBe(2);
 });
 
-test('a loop is not adopted to make room for a guest', () => {
+test('a loop is not adopted to make room for a guest that has just come', () => {
   expect(adoptedOf(1, {}, {}, 1)).toEqual([]);
 });
 

@@ -37,8 +37,15 @@ test('nothing is kept of a job whose deputy is gone', () => {
   expect(nextTable().known().size).toBe(0);
 });
 
-test('an agent that has ended gives up no job', async () => {
-  await home.leave();
+test('the end of a job is kept for a deputy that the ending agent has let go of', () => {
+  home.deputies.set(spec.id, { isGone: true } as Deputy);
+  home.stop();
+  home.drop(spec.id, { status: 3 });
+  expect(nextTable().last(spec.id)).toEqual({ status: 3 });
+});
+
+test('an agent that is ending gives up no job', () => {
+  home.stop();
   home.giveUp(spec.id, 'the agent of this node is ending');
   expect([...nextTable().jobs.keys()]).toEqual([spec.id]);
 });

@@ -287,7 +287,7 @@ describe('a move that fails', () => {
     await world.node(2).balancer.close();
     world.node(1).following.request(job, 2);
     await world.seconds(3);
-    expect([world.world.running.get(job), world.asked(job)]).toEqual([1, 'failed: node 2 gave up the move']);
+    expect([world.world.running.get(job), world.asked(job)]).toEqual([1, 'failed: node 2 gave up the move, or its agent is ending']);
   });
 
   test('a job whose move failed rests before the balancer tries it again', async () => {

@@ -57,6 +57,7 @@ rule('opportunity cost', [
   ['a job that runs alone stays', {}, [job('a')], [view(2)], 'settled'],
   ['a job does not leave its home for a guest that has just come', {}, [job('a'), job('g', { home: 3, since: now })], [view(2)], 'settled'],
   ['a job leaves its home for a guest that is locked', {}, [job('a'), job('g', { home: 3, locked: true })], [view(2)], 'a to 2: cost'],
+  ['a job leaves its home for a guest that has nowhere to go', {}, [job('a'), job('g', { home: 2, left: [{ node: 2, at: now }] })], [view(2)], 'a to 2: cost'],
   ['one of two jobs leaves its home whatever guests there are', {}, [...two, job('g', { home: 3, since: now })], [view(2)], 'b to 2: cost'],
   ['a node that is as loaded is no better', {}, two, [view(2, { load: 100 })], 'settled'],
   ['a faster node is better even for a job that runs alone', {}, [job('a')], [view(2, { speed: 30_000 })], 'a to 2: cost'],
