@@ -158,7 +158,8 @@ it('no request stops the server: each is answered or its connection closed', asy
       const got = await raw(text);
       expect(got === '' || /^HTTP\/1\.1 [1-5]\d\d /.test(got)).toBe(true);
     }),
-    untilTimeIsUp,
+    // A quick request goes first: on a busy machine the large file alone can outlast the time, and no run at all counts as a failure.
+    { ...untilTimeIsUp, examples: [[{ seed: head('GET', '/a'), cuts: [] }]] },
   );
   expect(world.events.filter(({ event }) => event === 'http.failed')).toEqual([]);
   expect(await raw(head('GET', '/fine'))).toMatch(/^HTTP\/1\.1 200 /);
