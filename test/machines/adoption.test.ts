@@ -292,6 +292,11 @@ describe('a job of mosrun', { timeout: limit }, () => {
     expect(await run(`cat > job <<'END'\n${job}\nEND\nmosrun sh job & ${begun}; move $J 2; touch go; wait; rm copy`)).toBe('done\nequal\n');
   });
 
+  test('moves with much memory, whether or not this kernel can copy it beforehand', async () => {
+    const measured = `until show $J | grep -q '"memory":[0-9]\\{8\\}'; do sleep 0.2; done`;
+    expect(await run(`mosrun perl -e '$big = "x" x 2e7; ${pause}' & ${begun}; ${measured}; move $J 2; touch go; wait`)).toBe('done\n');
+  });
+
   test('stays at home as long as it has a lock, which keeps others out', async () => {
     const job = `open L, ">lock"; flock L, 2; ${pause} close L; open F, ">free"; select undef, undef, undef, 0.02 until -e "end"`;
     const said = await run(`mosrun perl -e '${job}' & ${begun}; move $J 2; flock -n lock true || echo held

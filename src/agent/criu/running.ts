@@ -24,6 +24,7 @@ import type { Body } from './job-record.ts';
 import { writeRecord } from './job-record.ts';
 import { codeOf, type ProcessStat, parseMemory, recipients, statOf, textNow } from './processes.ts';
 import { letSleepOn, type Sleeper, sleepersOf, wouldBeWoken } from './sleepers.ts';
+import { tracksWrites } from './soft-dirty.ts';
 import { leadsSession } from './terminal.ts';
 
 export const unreadName = 'unread';
@@ -127,7 +128,7 @@ export class Job implements RunningJob {
   }
 
   mayBeCopied(): boolean {
-    return !wouldBeWoken(this.body.cgroup);
+    return tracksWrites() && !wouldBeWoken(this.body.cgroup);
   }
 
   copy(pages: TakePages): Promise<Round> {

@@ -1,5 +1,6 @@
 // Counts the memory that a process has written since criu last saved it, by the kernel's soft-dirty bits.
 // Documentation/admin-guide/mm/soft-dirty.rst and pagemap.rst; smaps is in proc_pid_smaps(5).
+import { readFileSync } from 'node:fs';
 import { open, readFile } from 'node:fs/promises';
 import { systemCode } from '../../base/errors.ts';
 
@@ -30,6 +31,14 @@ export function parseRegions(smaps: string): readonly Region[] {
     if (kilobytes > 0) regions.push({ from: Number.parseInt(from, 16), to: Number.parseInt(to, 16), anonymous: kilobytes * 1024 });
   }
   return regions;
+}
+
+let isTracking: boolean | undefined;
+
+/** Returns true if this kernel has soft-dirty bits. Such a kernel marks each new region with the flag `sd`; on any other, criu refuses a round of pre-copy. */
+export function tracksWrites(): boolean {
+  isTracking ??= /^VmFlags:.* sd\b/m.test(readFileSync('/proc/self/smaps', 'latin1'));
+  return isTracking;
 }
 
 /** Counts the pages in a piece of pagemap that are the process' own, present or swapped out, and written: bits 63 and 62, 61, 55 of each entry. */

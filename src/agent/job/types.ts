@@ -41,7 +41,7 @@ export interface RunningJob {
   /** Lets all other programs of the node go first, or ends that. */
   giveWay(isOn: boolean): void;
   obstacles(): Promise<readonly Obstacle[]>;
-  /** Returns false while a round of pre-copy would disturb the job. Absent: it never does. */
+  /** Returns false while a round of pre-copy would fail, or disturb the job. Absent: it never would. */
   mayBeCopied?(): boolean;
   /**
    * Sends one round of pre-copy, while the job runs on. If it throws, this move is over (`ArrivingJob.drop`), because the target lacks pages; the job runs on.
