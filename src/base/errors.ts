@@ -40,3 +40,20 @@ export function systemCode(error: unknown): string | undefined {
 export function sentence(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
+
+/** No such file; no such process; the cgroup was removed while its file was open. */
+const goneCodes: readonly (string | undefined)[] = ['ENOENT', 'ESRCH', 'ENODEV'];
+
+/** Returns undefined for an error that says that something is gone, and throws any other. For `catch` of a promise. */
+export function ifGone(error: unknown): undefined {
+  if (!goneCodes.includes(systemCode(error))) throw error;
+}
+
+/** Returns the result of `act`, or undefined if the thing that it works on is gone, as the files of a process that has just ended. */
+export function unlessGone<Value>(act: () => Value): Value | undefined {
+  try {
+    return act();
+  } catch (error) {
+    return ifGone(error);
+  }
+}

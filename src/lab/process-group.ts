@@ -1,7 +1,8 @@
 // Stops all processes of a group at one moment, so that the files which they write can be copied.
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { systemCode } from '../base/errors.ts';
+import { unlessGone } from '../base/errors.ts';
 
 /** Pause between two looks whether all processes stand still, in milliseconds. */
 const lookInterval = 5;
@@ -25,13 +26,4 @@ function fieldsOf(directory: string): readonly string[] {
 
 function numbersIn(directory: string): readonly string[] {
   return (unlessGone(() => readdirSync(directory)) ?? []).filter((name) => /^\d+$/.test(name));
-}
-
-function unlessGone<Result>(read: () => Result): Result | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ESRCH') return undefined;
-    throw error;
-  }
 }

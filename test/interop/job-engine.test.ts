@@ -167,8 +167,15 @@ test('a program may see another name', async () => {
   expect(await job.ended).toMatchObject({ status: 0 });
 });
 
-test('files in /dev/shm count as the memory of a job, since they move with it', async () => {
-  const { job, shows } = await start({ args: ['sh', '-c', 'head -c 20M /dev/zero > /dev/shm/big; echo made; exec sleep 1000'] });
+/** Maps the file, shared, and reads all its pages: mmap(2) by its number on x86-64. */
+const mapping = `open F, "<", "/dev/shm/big"; $at = syscall 9, 0, 20 << 20, 1, 0x8001, fileno F, 0; $at > 0 or die $!;`;
+
+test.each([
+  ['that nobody has mapped', ''],
+  ['that a process has mapped', mapping],
+])('a file in /dev/shm %s counts once as the memory of a job, since it moves with the job', async (_name, before) => {
+  const program = `perl -e '${before} $| = 1; print "made\\n"; sleep 1000'`;
+  const { job, shows } = await start({ args: ['sh', '-c', `head -c 20M /dev/zero > /dev/shm/big; exec ${program}`] });
   await shows('made\n');
   expect(Math.floor((await job.usage()).memory / 2 ** 20)).toBe(20);
   await job.signal('SIGKILL');

@@ -4,7 +4,7 @@
 import { closeSync, constants, existsSync, openSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FarmError, sentence } from '../../base/errors.ts';
+import { FarmError, ifGone, sentence } from '../../base/errors.ts';
 import { readJson, signed, text, whole } from '../../base/fields.ts';
 import type { Log } from '../../base/log.ts';
 import { run } from '../../base/processes.ts';
@@ -22,7 +22,6 @@ import { statOf, textNow } from '../criu/processes.ts';
 import { checkSameFiles } from '../criu/same-files.ts';
 import { letSleepOn, sleepersOf } from '../criu/sleepers.ts';
 import { deputyOf } from '../home/specification.ts';
-import { ifGone } from '../job/absence.ts';
 import { replaceFile } from '../job/kept-file.ts';
 import type { RunningJob } from '../job/types.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
@@ -43,7 +42,7 @@ export interface AdoptOptions {
   readonly log: Log;
 }
 
-/** Reads the facts by which a program goes on as it was. `origin`: its cgroup. `start` and `nice`: its start time and its own nice value, once it is hurried. */
+/** Reads the facts by which a program goes on as it was. These are its cgroup, and once it is hurried, its start time and its own nice value. */
 const readOrigin = shape({ origin: text, start: optional(whole), nice: optional(signed) });
 type Origin = ReturnType<typeof readOrigin>;
 

@@ -1,4 +1,5 @@
 // Lets the balancer's rules decide about plain processes as if they were jobs. One that is to move is adopted, and then offered as the job that it has become.
+import { sentence } from '../../base/errors.ts';
 
 import { decide, type UnderWay } from '../../cluster/balancing/balance.ts';
 import { decisionText } from '../../cluster/balancing/decision-text.ts';
@@ -21,7 +22,7 @@ const busyLeast = 0.2;
 
 /** `adopted` offers a job that has just been adopted, and that wants so many processors, to the node that it is meant for. */
 export function plainMoves(
-  { now }: Pick<ThisNode, 'now'>,
+  { now, log }: Pick<ThisNode, 'now' | 'log'>,
   plain: PlainProcesses,
   scene: Scene,
   adopted: (id: JobId, to: number, cpu: number) => Promise<void>,
@@ -48,11 +49,11 @@ export function plainMoves(
     const { job: id, to } = decision;
     adopting.set(id, to);
     const cpu = candidates.find((each) => each.id === id)?.cpu ?? 0;
-    const forget = (): void => void adopting.delete(id);
-    plain
+    const offer = () => adopted(id, to, cpu).catch((error: unknown) => log('error', 'move.round', { reason: sentence(error) }));
+    void plain
       .adopt(Number(deputyOf(id)))
-      .then(() => adopted(id, to, cpu))
-      .then(forget, forget);
+      .then(offer, () => {}) // a failed adoption has been logged, and `why` tells it
+      .then(() => adopting.delete(id));
     return decisionText(decision);
   }
 

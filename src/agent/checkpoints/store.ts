@@ -5,10 +5,9 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, open, readdir, readFile, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FarmError, sentence, systemCode, WireError } from '../../base/errors.ts';
+import { FarmError, ifGone, sentence, systemCode, WireError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 import { isJobId, type JobId } from '../../cluster/job-id.ts';
-import { ifGone } from '../job/absence.ts';
 import { type JobSpec, readSpec } from '../messages/job-spec.ts';
 import { inner, optional, shape, wholeIn } from '../messages/shapes.ts';
 import { type Checkpoint, checkpointText, keyOf, readCheckpoint } from './record.ts';

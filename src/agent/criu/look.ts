@@ -4,9 +4,8 @@
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { systemCode } from '../../base/errors.ts';
+import { ifGone, systemCode } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
-import { ifGone } from '../job/absence.ts';
 import type { Obstacle } from '../messages/jobs.ts';
 import type { Body } from './job-record.ts';
 import { type OpenFile, obstaclesOf, type ProcessFacts, type SocketFacts, socketInode } from './obstacles.ts';

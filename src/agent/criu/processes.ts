@@ -1,7 +1,7 @@
 // Reads a job's processes in /proc, and finds those that get a signal: proc_pid_stat(5), proc_pid_status(5).
 
 import { readFileSync } from 'node:fs';
-import { unlessGone } from '../job/absence.ts';
+import { unlessGone } from '../../base/errors.ts';
 
 export interface ProcessStat {
   readonly pid: number;

@@ -3,10 +3,9 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { sentence } from '../../base/errors.ts';
+import { ifGone, sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { isJobId, type JobId } from '../../cluster/job-id.ts';
-import { ifGone } from '../job/absence.ts';
 import type { ArrivingJob, FrozenJob, RunningJob } from '../job/types.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import { Arrival } from './arriving-job.ts';

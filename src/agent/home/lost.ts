@@ -1,4 +1,4 @@
-// The round that looks after what nobody claims: jobs of this home of which nothing is heard, and jobs here whose home is gone.
+// Finds lost jobs, once a second: jobs of this home of which nothing is heard, and jobs here whose home is gone.
 // Both sides give each other up when the other has been dead and silent for a minute. So if only the network was cut, no job runs on for which nobody waits.
 // A node that lives is asked for a silent job, as after a boot of that node.
 
@@ -43,8 +43,8 @@ export function lostFinder({ self, link, member, now, log }: ThisNode, { home, h
   }
 
   /**
-   * Returns true if a node is given up, of which a job has last heard at `heardAt`. A node that gossip does not mention was taken out of the map, or died before
-   * this agent began. In a large cluster it can also be alive, so gossip is told to ask it.
+   * Returns true if a node is down, and has been silent for a minute since `heardAt`. A node that gossip does not mention was taken out of the map, or died
+   * before this agent began. In a large cluster it can also be alive, so gossip is told to ask it.
    */
   function isGone(id: number, heardAt: number): boolean {
     const known = member(id);

@@ -1,6 +1,5 @@
-// Keeps the jobs that run on this node, for whatever home. Each comes in by `take`: a new or adopted one, one that has moved here or was restored, and one that the
-// previous agent has left.
-
+// Keeps the jobs that run on this node, for whatever home.
+// Each job comes in by `take`: a new or adopted one, one that has moved here or was restored, and one that the previous agent has left.
 import { FarmError, sentence } from '../../base/errors.ts';
 import type { JobId } from '../../cluster/job-id.ts';
 import { homeOf } from '../../cluster/job-id.ts';
@@ -104,7 +103,7 @@ export function hostJobs({ self, link, versions, now, log }: ThisNode, engine: J
     await hosted.job.ended;
   }
 
-  /** A job that cannot be written down, because memory is full, is left as if this agent had been killed. */
+  /** Leaves one job to the next agent. If its streams cannot be written down, because memory is full, that is as if this agent had been killed. */
   function leaveOne({ job, attached }: Hosted): Promise<void> {
     return attached.leave().catch((error: unknown) => log('warn', 'job.unkept', { job: job.spec.id, reason: sentence(error) }));
   }

@@ -2,9 +2,8 @@
 
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { deserialize, serialize } from 'node:v8';
-import { WireError } from '../../base/errors.ts';
+import { unlessGone, WireError } from '../../base/errors.ts';
 import { fields, readJson } from '../../base/fields.ts';
-import { unlessGone } from './absence.ts';
 
 /** Writes all of the content or nothing. Throws system errors. */
 export function replaceFile(path: string, content: string | Buffer, mode = 0o600): void {

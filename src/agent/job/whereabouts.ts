@@ -32,8 +32,8 @@ export async function fateAt({ self, link, log }: ThisNode, node: number, job: J
 }
 
 /**
- * Returns the first other node that runs the job, has a copy of it, or waits for it as its home. A node that cannot be reached is passed over: a copy there is not
- * the job any more once a later life of the job is claimed. Throws the error of a node that can be reached and does not know yet.
+ * Returns the first other node that runs the job, has a copy of it, or waits for it as its home. A node that cannot be reached is passed over: a copy there
+ * is not the job any more once a later life of the job is claimed. Throws the error of a node that can be reached and does not know yet.
  */
 export async function holderOf({ link, others, log }: ThisNode, { id, home }: JobSpec): Promise<number | undefined> {
   for (const node of others()) {

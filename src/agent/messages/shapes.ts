@@ -1,4 +1,5 @@
 // Describes an object of JSON once, by a reader for each field (base/fields.ts). The description gives both the function that checks a value, and its type.
+// The server has zod for this; the agent may have no dependencies (docs/decisions/dependencies.md).
 import { type Fields, fields, list, malformed, oneOf, perhaps, text, whole } from '../../base/fields.ts';
 
 /** Returns the value of a field. Throws `WireError` `shape`. */

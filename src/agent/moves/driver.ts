@@ -1,5 +1,5 @@
 // Carries out what cluster/balancing/handshake.ts decides: sends messages over the link, and moves jobs.
-// It reports `running` only when the job does run, and it alone tells other nodes what this one has of a job.
+// The driver reports `running` only when the job does run. The driver also answers other nodes that ask what this one has of a job.
 
 import { sentence } from '../../base/errors.ts';
 import type { UnderWay } from '../../cluster/balancing/balance.ts';

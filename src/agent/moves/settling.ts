@@ -32,8 +32,8 @@ export function settler(node: ThisNode, moves: () => Moves, apply: (event: MoveE
   }
 
   return async () => {
-    const open = new Map([...moves().outgoing, ...[...moves().incoming].filter(([, known]) => pending(known))].map(([peer, each]) => [peer, each]));
-    for (const peer of peerAt.keys()) if (!open.has(peer)) peerAt.delete(peer);
+    const open = [...moves().outgoing, ...[...moves().incoming].filter(([, known]) => pending(known))];
+    for (const peer of peerAt.keys()) if (!open.some(([each]) => each === peer)) peerAt.delete(peer);
     for (const [peer, { state, move, offered }] of open) {
       const fate = await fateOf(peer, offered.job.id, state === 'given' || state === 'stored');
       if (fate === 'gone') apply({ kind: 'gone', node: peer });

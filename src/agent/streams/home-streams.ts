@@ -123,7 +123,7 @@ export function homeStreams({ pipes, onStopped, onEnded, onFault }: HomeStreamsO
       if (endpoint === undefined) orders.push(order);
       else endpoint.give('control', encodeLine(order));
     },
-    /** Keeps the input and the orders from these offsets on, for a job that may go back to a checkpoint. `undefined`: from the first byte that is still kept. */
+    /** Keeps the input and the orders from these offsets on, for a job that may go back to a checkpoint. `undefined`: all that is still kept. */
     keep(from: { readonly input: number; readonly control: number } | undefined): void {
       if (endpoint === undefined) throw new FarmError('job.starting', 'the job is not connected with its home yet', 'say it again in a second');
       for (const channel of ['input', 'control'] as const) endpoint.sending(channel).hold(from?.[channel] ?? 0);

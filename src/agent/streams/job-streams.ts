@@ -28,7 +28,10 @@ export class JobStreams {
   /** Called when the home has acknowledged something. */
   progress = (): void => {};
 
-  /** An agent that ended in order has kept the whole state of the streams. An agent that was killed has left only a note, and the job's home has newer numbers. */
+  /**
+   * Begins the streams at zero, where a move left them, or where the previous agent did. An agent that ended in order has kept their whole state. An agent
+   * that was killed has left only a note, and the job's home has newer numbers.
+   */
   constructor(job: RunningJob, from: Parameters<Attach>[1], optionsAt: (at: StreamPositions) => EndpointOptions) {
     const left = from === 'found' ? job.notes.left() : undefined;
     const before = left?.kind === 'whole' ? left.state : undefined;

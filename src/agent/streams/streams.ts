@@ -1,4 +1,5 @@
-// Carries the streams of a job between its pipes and its home, at the node where the job runs, and hands them over: on a move, to a checkpoint, or to the next agent.
+// Carries the streams of a job between its pipes and its home, at the node where the job runs.
+// The streams are handed over on a move, to a checkpoint, and to the next agent.
 // A byte of output is read from the pipe (job-pipes.ts), waits in a numbered channel (channel.ts) until the home has used it, and goes over a connection that
 // may break (endpoint.ts, home-connection.ts). At the home, home-streams.ts writes it into the FIFO of the deputy, the mosrun process that prints it.
 

@@ -136,7 +136,7 @@ function regret({ own, self, movable, targets }: Situation): Decision | undefine
   return undefined;
 }
 
-/** Finds the move after which the cluster costs less. The second most loaded job is considered first: the most loaded one would take the trouble along (Kerrighed). */
+/** Finds the move after which the cluster costs less. The second most loaded job comes first: the most loaded would take the trouble along (Kerrighed). */
 function lighten(situation: Situation): Decision | undefined {
   const { own, self } = situation;
   const movable = situation.movable.filter((job) => lasts(job, own, self) >= moveTime(job, own.rates).frozen);

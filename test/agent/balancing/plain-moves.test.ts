@@ -22,7 +22,7 @@ function adoptedOf(count: number, more: Partial<Job> = {}, own = {}, guests = 0)
     views: () => [2, 3].map((id) => ({ id, age: 0, flags: noFlags, speed: 10_000, cpus: 1, load: 0, memory })),
     ...{ jobs: () => loops.slice(0, guests).map((loop) => ({ ...loop, id: `2-${loop.id}`, home: 2, since: 0 })), underWay: () => nothingUnderWay },
   };
-  const moves = plainMoves({ now: () => 0 }, { candidates: () => loops, adopt: (pid) => new Promise(() => asked.push(pid)) }, scene, async () => {});
+  const moves = plainMoves({ now: () => 0, log() {} }, { candidates: () => loops, adopt: (pid) => new Promise(() => asked.push(pid)) }, scene, async () => {});
   for (let round = 0; round < 5; round += 1) moves.round();
   return asked;
 }
