@@ -86,6 +86,8 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
     execFileSync('ip', ['netns', 'exec', serverSide, 'nginx', '-t', '-e', `${place}/nginx.err`, '-c', join(place, 'nginx.conf')], { stdio: 'pipe' });
     start('nginx', ['-e', `${place}/nginx.err`, '-c', join(place, 'nginx.conf')]);
     await vi.waitUntil(() => spawnSync('ip', ['netns', 'exec', nodeSide, 'curl', '-s', 'http://10.99.0.1/up']).status === 0, { timeout: 10_000 });
+    // farm logs a request after its answer, and the tests count lines from here on.
+    await vi.waitUntil(() => log().some((line) => line['path'] === '/up'), { timeout: 10_000 });
   });
 
   afterAll(async () => {
