@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { lineSplitter } from '../../src/lab/line-splitter.ts';
 import { openQmp } from '../../src/lab/qmp.ts';
-import { untilTimeIsUp } from '../support/fuzz.ts';
+import { assertInTime } from '../support/fuzz.ts';
 
 /** A QEMU that answers each command with what `answer` says, and is silent where that is undefined. */
 function peer(answer: (command: string) => object | undefined) {
@@ -66,14 +66,13 @@ describe('the QMP client', () => {
       fc.string({ unit: 'binary' }).map((text) => text.replaceAll('\n', '')),
       fc.json(),
     );
-    await fc.assert(
+    await assertInTime(
       fc.asyncProperty(fc.array(noise), async (lines) => {
         const { input, output } = peer((command) => ({ return: command }));
         const qmp = await openQmp(input, output, () => {});
         for (const line of lines) input.write(`${line}\n`);
         expect(await qmp.execute('query-status')).toBe('query-status');
       }),
-      untilTimeIsUp,
     );
   });
 });

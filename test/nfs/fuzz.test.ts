@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
 import type { RpcService } from '../../src/rpc/server.ts';
-import { fuzzMilliseconds, untilTimeIsUp } from '../support/fuzz.ts';
+import { assertInTime, fuzzMilliseconds } from '../support/fuzz.ts';
 import { MemoryTree } from '../support/memory-tree.ts';
 import { broken, callOf, type GivenCall, knownStatuses } from '../support/nfs-calls.ts';
 import { loopback, singleExport, testKey } from '../support/nfs-farm.ts';
@@ -53,7 +53,7 @@ const step: fc.Arbitrary<GivenCall> = fc.record({
 test(
   'random calls get valid answers, cause no fault and leave the tree consistent',
   async () => {
-    await fc.assert(
+    await assertInTime(
       fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 60 }), async (steps) => {
         const tree = new MemoryTree({ totalBytes: 20_000, totalObjects: 30, linkMax: 6 });
         const { client, exchangeAs, root, handles: codec, faults } = nfsWorld(tree);
@@ -84,7 +84,6 @@ test(
         }
         expect(faults).toEqual([]);
       }),
-      untilTimeIsUp,
     );
   },
   fuzzMilliseconds + 20_000,
@@ -109,14 +108,13 @@ test(
   async () => {
     const tree = new MemoryTree();
     const { exchange, faults } = nfsWorld(tree);
-    await fc.assert(
+    await assertInTime(
       fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), fc.boolean(), fc.constantFrom(2, 3), async (bytes, call, version) => {
         const head = encodeCall({ xid: 1, program: nfsProgram, version, procedure: (bytes[0] ?? 0) % 23 });
         const reply = await exchange(call ? Buffer.concat([head, bytes]) : Buffer.from(bytes)).catch((error: unknown) => error);
         if (reply instanceof Buffer) decodeReply(reply);
         else expect(reply).toBeInstanceOf(WireError);
       }),
-      untilTimeIsUp,
     );
     expect(faults).toEqual([]);
     tree.check();
@@ -140,7 +138,7 @@ test(
     const { port } = service;
     const udp = await udpExchange(port);
     const raw = fc.record({ bytes: fc.uint8Array({ maxLength: 400 }), call: fc.option(step), marked: fc.boolean() });
-    await fc.assert(
+    await assertInTime(
       fc.asyncProperty(fc.array(raw, { minLength: 1, maxLength: 20 }), async (messages) => {
         const tcp = await tcpExchange(port);
         for (const { bytes, call, marked: whole } of messages) {
@@ -156,7 +154,6 @@ test(
         }
         other.close();
       }),
-      untilTimeIsUp,
     );
     udp.close();
     await service.close();

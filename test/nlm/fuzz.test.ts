@@ -14,7 +14,7 @@ import { nlm } from '../../src/nlm/procedures.ts';
 import { writeStatusResult } from '../../src/nlm/results.ts';
 import { statd } from '../../src/nlm/statd.ts';
 import { type AnswerContext, answer, encodeAnswer } from '../../src/rpc/program.ts';
-import { fuzzMilliseconds, untilTimeIsUp } from '../support/fuzz.ts';
+import { assertInTime, fuzzMilliseconds } from '../support/fuzz.ts';
 import { Disk } from '../support/lock-world.ts';
 import { decodeReply, encodeCall } from '../support/rpc-client.ts';
 import { settle, VirtualTimers } from '../support/virtual-timers.ts';
@@ -116,10 +116,7 @@ async function run(steps: readonly Step[]): Promise<void> {
 test(
   'random calls are always answered, cause no fault, and leave no locks in the end',
   async () => {
-    await fc.assert(fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 60 }), run), {
-      ...untilTimeIsUp,
-      ...(fuzzMilliseconds > 2000 && { endOnFailure: true }),
-    });
+    await assertInTime(fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 60 }), run));
   },
   fuzzMilliseconds + 10_000,
 );

@@ -1,4 +1,5 @@
 // Tests switching by Redfish, with a service over HTTPS, and with services whose answers are wrong.
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +10,7 @@ import type { PowerOrder } from '../../src/power/order.ts';
 import { orderByRedfish, orderSystem } from '../../src/power/redfish.ts';
 import type { RedfishDoor } from '../../src/power/redfish-answer.ts';
 import { serverCertificate } from '../boot/http/certificates.ts';
+import { assertInTime } from '../support/fuzz.ts';
 import { RedfishService } from '../support/redfish-service.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-redfish-'));
@@ -132,12 +134,12 @@ describe('power by Redfish', () => {
 
   it('turns any answer of a service into an outcome or a FarmError', async () => {
     const lists = fc.oneof(fc.jsonValue(), fc.constant({ Members: [{ '@odata.id': '/1' }] }));
-    await fc.assert(
+    await assertInTime(
       fc.asyncProperty(lists, fc.jsonValue(), async (list, system) => {
         const door = answering((link) => (link === systems ? list : system));
         await orderSystem(door, 'on', undefined).catch((error) => expect(error).toBeInstanceOf(FarmError));
       }),
-      { interruptAfterTimeLimit: 500 },
+      { most: 100, milliseconds: 500 },
     );
   });
 });

@@ -9,3 +9,12 @@ export const untilTimeIsUp = { numRuns: Number.MAX_SAFE_INTEGER, interruptAfterT
 export function untilFuzzed<Value>(arbitrary: fc.Arbitrary<Value>, check: (value: Value) => void): void {
   fc.assert(fc.property(arbitrary, check), untilTimeIsUp);
 }
+
+/**
+ * Checks cases of an asynchronous property until the time is up or `most` are done, and one at least. Each case runs to its end: fast-check's own time limit
+ * leaves a case running in the background, and fails a test whose first case is slow.
+ */
+export async function assertInTime<Values>(property: fc.IAsyncProperty<Values>, { milliseconds = fuzzMilliseconds, most = Infinity } = {}): Promise<void> {
+  const until = performance.now() + milliseconds;
+  for (let done = 0; done === 0 || (done < most && performance.now() < until); done += 1) await fc.assert(property, { numRuns: 1 });
+}

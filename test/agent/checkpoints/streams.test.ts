@@ -1,5 +1,6 @@
 // Tests the streams of a job that goes back to a checkpoint: each byte is written once and read once.
 // Output that the home has had comes once more and is left out. Input that the job was given since the checkpoint is sent once more.
+
 import { PassThrough, Writable } from 'node:stream';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -11,6 +12,7 @@ import { homeStreams } from '../../../src/agent/streams/home-streams.ts';
 import { attacher } from '../../../src/agent/streams/streams.ts';
 import { jobSpec } from '../../support/fake-engine.ts';
 import { fakeNetwork } from '../../support/fake-link.ts';
+import { assertInTime } from '../../support/fuzz.ts';
 import { memoryNotes } from '../../support/memory-notes.ts';
 
 const home = 1;
@@ -127,7 +129,7 @@ async function live(place: ReturnType<typeof world>, steps: readonly Step[]): Pr
 
 describe('a job that goes back', () => {
   test('a job that goes back writes each byte once and reads each byte once, wherever it is lost', async () => {
-    await fc.assert(
+    await assertInTime(
       fc.asyncProperty(fc.array(step, { maxLength: 14 }), async (steps) => {
         const place = world();
         const said = await live(place, steps);
@@ -135,7 +137,7 @@ describe('a job that goes back', () => {
         expect(place.ends).toEqual([{ status: 0, cpuTime: 1 }]);
         expect(place.text()).toBe([...said].map((letter) => letter + letter).join(''));
       }),
-      { numRuns: 12, interruptAfterTimeLimit: 4000 },
+      { most: 12, milliseconds: 4000 },
     );
   }, 15_000);
 

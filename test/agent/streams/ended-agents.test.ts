@@ -1,5 +1,6 @@
 // Agents end while a job runs on: after an orderly end, the next agent goes on without losing or repeating a byte.
 // After an agent was killed, the next one asks the other side how far the streams are.
+
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,6 +19,7 @@ import { attacher } from '../../../src/agent/streams/streams.ts';
 import { FarmError } from '../../../src/base/errors.ts';
 import { jobSpec } from '../../support/fake-engine.ts';
 import { fakeNetwork } from '../../support/fake-link.ts';
+import { assertInTime } from '../../support/fuzz.ts';
 
 const [home, away] = [1, 2];
 const spec = jobSpec(home, 100);
@@ -272,7 +274,7 @@ describe('agents that end in order', () => {
       'start here',
       'wait',
     ];
-    await fc.assert(
+    await assertInTime(
       fc.asyncProperty(fc.array(fc.constantFrom(...words), { minLength: 5, maxLength: 40 }), async (steps) => {
         const { network, typed, writes, ends, faults, stdin, stdout, events, ...agents } = world('property-');
         const wanted = { input: '', output: '' };
@@ -326,7 +328,7 @@ describe('agents that end in order', () => {
         expect(ends).toEqual([{ status: 4, cpuTime: 1 }]);
         expect(events.filter(({ event }) => event === 'job.doubtful')).toEqual([]);
       }),
-      { interruptAfterTimeLimit: 1000, markInterruptAsFailure: false, numRuns: 60 },
+      { most: 60, milliseconds: 1000 },
     );
   });
 });

@@ -1,4 +1,5 @@
 // The streams of a job between its node and its home lose no byte and repeat none, whatever moves, breaks or waits.
+
 import { PassThrough, type Readable, Writable } from 'node:stream';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -14,6 +15,7 @@ import { encodeLine } from '../../../src/agent/streams/text-lines.ts';
 import { duplexPair } from '../../../src/base/duplex-pair.ts';
 import { WireError } from '../../../src/base/errors.ts';
 import { fakeNetwork } from '../../support/fake-link.ts';
+import { assertInTime } from '../../support/fuzz.ts';
 import { memoryNotes } from '../../support/memory-notes.ts';
 
 const home = 1;
@@ -144,7 +146,7 @@ type Step = 'input' | 'output' | 'errors' | 'read' | 'cut' | 'move' | 'fail' | '
 describe('a job that moves', () => {
   test('loses no byte and repeats none, wherever the network breaks', async () => {
     const step = fc.constantFrom<Step>('input', 'output', 'errors', 'input', 'output', 'read', 'read', 'cut', 'move', 'fail', 'abort', 'signal', 'wait');
-    await fc.assert(
+    await assertInTime(
       fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 50 }), async (steps) => {
         const { network, pipes, faults, ends, streams, attachAt } = world();
         const stdin: Buffer[] = [];
@@ -227,7 +229,7 @@ describe('a job that moves', () => {
         expect(wrote.input.startsWith(Buffer.concat(stdin).toString())).toBe(true);
         expect(jobs.flatMap((each) => each.signals).length).toBeLessThanOrEqual(signals);
       }),
-      { interruptAfterTimeLimit: 2000, markInterruptAsFailure: false, numRuns: 60 },
+      { most: 60, milliseconds: 2000 },
     );
   });
 

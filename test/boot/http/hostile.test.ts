@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { untilTimeIsUp } from '../../support/fuzz.ts';
+import { assertInTime } from '../../support/fuzz.ts';
 import { head, startWorld, type World } from './world.ts';
 
 const place = mkdtempSync(join(tmpdir(), 'farm-hostile-'));
@@ -148,7 +148,7 @@ it('no request stops the server: each is answered or its connection closed', asy
       maxLength: 4,
     }),
   });
-  await fc.assert(
+  await assertInTime(
     fc.asyncProperty(mutation, async ({ seed, cuts }) => {
       let text = seed;
       for (const { at, drop, put } of cuts) {
@@ -158,8 +158,6 @@ it('no request stops the server: each is answered or its connection closed', asy
       const got = await raw(text);
       expect(got === '' || /^HTTP\/1\.1 [1-5]\d\d /.test(got)).toBe(true);
     }),
-    // A quick request goes first: on a busy machine the large file alone can outlast the time, and no run at all counts as a failure.
-    { ...untilTimeIsUp, examples: [[{ seed: head('GET', '/a'), cuts: [] }]] },
   );
   expect(world.events.filter(({ event }) => event === 'http.failed')).toEqual([]);
   expect(await raw(head('GET', '/fine'))).toMatch(/^HTTP\/1\.1 200 /);

@@ -1,4 +1,5 @@
 // Random operations through a disk tree and by node:fs on a second directory, with equal results.
+
 import {
   chmodSync,
   linkSync,
@@ -19,6 +20,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { systemCode } from '../../../src/base/errors.ts';
 import { type ObjectId, type Tree, TreeError } from '../../../src/tree/tree.ts';
+import { assertInTime } from '../../support/fuzz.ts';
 import { at, openWorld, text, type World } from './world.ts';
 
 const names = ['a', 'b', 'c', '\xe9\xff', 'x (deleted)'];
@@ -266,8 +268,7 @@ class Check {
 }
 
 it('a disk tree does the same as node:fs, also after restarts and changes by others, and no number ever means another object', async () => {
-  const until = Date.now() + 4000;
-  await fc.assert(
+  await assertInTime(
     fc.asyncProperty(fc.array(operation, { minLength: 1, maxLength: 25, size: 'max' }), async (operations) => {
       const world = openWorld();
       const check = new Check(world);
@@ -291,6 +292,6 @@ it('a disk tree does the same as node:fs, also after restarts and changes by oth
         await world.end();
       }
     }),
-    { numRuns: 60, interruptAfterTimeLimit: until - Date.now(), markInterruptAsFailure: false },
+    { most: 60, milliseconds: 4000 },
   );
 });

@@ -1,4 +1,5 @@
 // Clients of a disk tree with tagged names, compared with a model that looks at all names each time.
+
 import { mkdirSync, rmSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -7,6 +8,7 @@ import type { Ipv4, Mac } from '../../../src/base/addresses.ts';
 import { fitOf, parseDirective, parseTaggedName, type TagClient } from '../../../src/overlay/tags/tags.ts';
 import { taggedDiskTree } from '../../../src/tree/disk/tagged-disk-tree.ts';
 import { type ObjectId, type Tree, TreeError } from '../../../src/tree/tree.ts';
+import { assertInTime } from '../../support/fuzz.ts';
 import { at, openWorld, refusal, text, type World } from './world.ts';
 
 const one: TagClient = { address: '10.0.0.7' as Ipv4, host: 'n1', fqdn: 'n1.farm.lan', mac: '52:54:00:00:00:01' as Mac, groups: ['lab'] };
@@ -90,8 +92,7 @@ describe('a client of a tagged tree', () => {
   it('a client sees the version that the rules give it, after changes by anybody', async () => {
     const rawName = fc.tuple(fc.constantFrom('a', 'b'), fc.constantFrom(...tags)).map((parts) => parts.join(''));
     const step = fc.record({ raw: rawName, by: fc.constantFrom('hand' as const, 'tree' as const), filler: fc.boolean() });
-    const until = Date.now() + 1500;
-    await fc.assert(
+    await assertInTime(
       fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 25, size: 'max' }), async (steps) => {
         const { tree, directory } = world;
         const views = [one, two].map((client) => ({ client, view: taggedDiskTree(tree, client) }));
@@ -103,7 +104,7 @@ describe('a client of a tagged tree', () => {
         }
         for (const { name } of [...tree.entries(tree.root, 0)]) rmSync(join(directory, name), { recursive: true });
       }),
-      { numRuns: 40, interruptAfterTimeLimit: until - Date.now(), markInterruptAsFailure: false },
+      { most: 40, milliseconds: 1500 },
     );
   });
 
