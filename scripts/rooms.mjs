@@ -20,7 +20,7 @@ const floors = [
   ['agent/hpc', 'agent/settings'],
   ['agent/machine', 'agent/membership'],
   ['agent/job'],
-  ['agent/streams'],
+  ['agent/locks', 'agent/streams'],
   ['agent/criu'],
   ['agent/home', 'agent/moves'],
   ['agent/adoption', 'agent/balancing', 'agent/checkpoints'],

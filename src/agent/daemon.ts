@@ -42,7 +42,7 @@ export const agentVersion = '0.1.0';
 const farewellTimeout = 700;
 
 export interface Agent {
-  /** Sends the guests away if the machine is shutting down, and settles when they have gone. */
+  /** Sends the guests away if the machine is shutting down, and settles when they have gone. Jobs that are left with locks are ended. */
   saveGuests(): Promise<void>;
   /** Says goodbye, keeps the streams of jobs for the next agent, and ends; within some seconds. */
   stop(): Promise<void>;
@@ -248,9 +248,10 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
     failed,
     async saveGuests() {
       const migration = peers?.migration;
-      if (migration === undefined || guests() + migration.movableGuests() === 0 || !(await isStopping())) return;
+      if (migration?.hasJobs() !== true || !(await isStopping())) return;
       migration.reconsiderGuests();
-      await way.clear(migration.movableGuests);
+      if (guests() + migration.movableGuests() > 0) await way.clear(migration.movableGuests);
+      await migration.endLockers();
     },
     async stop() {
       if (ending.signal.aborted) return;

@@ -20,7 +20,9 @@ import { startBalancer } from './balancing/balancing.ts';
 import { parseCallTimes } from './balancing/nfs-waits.ts';
 import type { MachineNow } from './balancing/own.ts';
 import { startCheckpoints } from './checkpoints/service.ts';
+import { holders } from './criu/body.ts';
 import { startJobEngine } from './criu/engine.ts';
+import type { PassLocks } from './criu/passing-locks.ts';
 import { isForegroundStopped, treeStats } from './criu/processes.ts';
 import { rootsDirectory } from './criu/root.ts';
 import type { GivingWay } from './giving-way.ts';
@@ -29,10 +31,11 @@ import { adoptedDirectory, deputiesDirectory, takeDeputies } from './home/deputi
 import { followJobs } from './home/following.ts';
 import { takeFound } from './home/found-jobs.ts';
 import { openHome } from './home/home.ts';
-import { lostFinder } from './home/lost.ts';
+import { isGone, lostFinder } from './home/lost.ts';
 import { tellNoJobs } from './home/no-jobs.ts';
 import type { HomeFacts } from './home/specification.ts';
 import type { MigrationSource } from './hpc-source.ts';
+import type { Hosted } from './job/hosted.ts';
 import { hostJobs } from './job/hosting.ts';
 import type { ThisNode } from './job/this-node.ts';
 import { rounds } from './job/this-node.ts';
@@ -41,8 +44,11 @@ import { ownVersions } from './job/versions.ts';
 import { hpcJob, listed, reported } from './job-listing.ts';
 import { sourceOf } from './jobs-source.ts';
 import type { Link } from './link/link.ts';
+import { type KeptLocksOptions, keepLocks } from './locks/kept-locks.ts';
+import { bootId, locksDirectory, serveLocks } from './locks/service.ts';
 import type { Sampler } from './machine/sample.ts';
 import type { JobSpec } from './messages/job-spec.ts';
+import { passCall, withDigits } from './messages/locks.ts';
 import { mfsPlace } from './mfs/server.ts';
 import { moveJob } from './server-jobs.ts';
 import { answerServer } from './server-questions.ts';
@@ -59,6 +65,8 @@ const programs = '/usr';
 
 /** Time that an ending agent waits for adoptions and moves, and for a checkpoint, in milliseconds. The next agent settles slower ones. */
 const [movesPatience, checkpointPatience] = [2000, 8000];
+/** Time that an agent waits at a shutdown for jobs to free their locks, in milliseconds. Its unit gives it 110 s for everything. */
+const lockersPatience = 5000;
 /** Paths that are a node's own business, and no job's. */
 const notForJobs = ['/hpc', '/run/farm-agent', '/run/credentials'];
 
@@ -76,6 +84,7 @@ export interface MigrationOptions {
   readonly measures: () => Measures | undefined;
   readonly link: Link;
   readonly rootOf: RootOf;
+  readonly locate: KeptLocksOptions['locate'];
   /** The farm's image that this node has booted; empty if it has none. */
   readonly image: string;
   /** The farm's server, which has the place for checkpoints. */
@@ -98,6 +107,9 @@ export interface Migration {
   movableGuests(): number;
   /** Forgets what has kept guests here so far, because this is their last chance. */
   reconsiderGuests(): void;
+  /** Kills the jobs whose locks only an agent can free, and tells nobody. At a shutdown they could never end, and the machine would wait for minutes. */
+  endLockers(): Promise<void>;
+  hasJobs(): boolean;
   reportedJobs(): readonly JobReported[];
   /** Returns the homes of the jobs that run here. */
   homes(): ReadonlySet<number>;
@@ -124,7 +136,11 @@ async function start(options: MigrationOptions): Promise<Migration> {
   const machine = () => machineOf(options);
   const isOwn = (spec: JobSpec, mount: string): boolean => mount === mfsPlace || (mount === programs && image !== '' && spec.image === image);
 
-  const engine = await startJobEngine({ log, self, rootOf: options.rootOf, isOwn });
+  const passLocks: PassLocks = async (to, passing) => void (await link.call(to, passCall.name, withDigits(passing)));
+  const engine = await startJobEngine({ log, self, rootOf: options.rootOf, passLocks, isOwn });
+  const locks = keepLocks({ directory: locksDirectory, cgroup: join(engine.places.cgroups, holders), locate: options.locate, log });
+  serveLocks(node, { locks, boot: bootId(), isGone: (id, heardAt) => id !== self && isGone(node, id, heardAt) });
+  ending.signal.addEventListener('abort', locks.close);
   const adopting = { engine, deputies: adoptedDirectory(), log };
   await settleAdoptions(adopting);
   const found = await engine.takeOver();
@@ -196,6 +212,12 @@ async function start(options: MigrationOptions): Promise<Migration> {
     reconsiderGuests() {
       for (const hosted of savable()) Object.assign(hosted, { obstacles: [], restUntil: 0 }); // a look precedes each offer
     },
+    async endLockers() {
+      const end = async (hosted: Hosted) => (await hosted.job.hasKeptLocks?.()) && hosting.discard(hosted);
+      const failed = (error: unknown) => log('warn', 'job.unended', { reason: sentence(error) });
+      await within(lockersPatience, Promise.all(hosting.attached().map((hosted) => end(hosted).catch(failed))));
+    },
+    hasJobs: () => hosting.attached().length + balancer.arriving() > 0,
     reportedJobs: () => homeJobs().slice(0, reportedJobsMax).map(reported),
     homes: () => new Set(hosting.guests().map(({ job }) => job.spec.home)),
     async close() {

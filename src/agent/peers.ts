@@ -9,11 +9,13 @@ import { noFlags } from '../cluster/entry.ts';
 import { kernelMounts, startRoots } from './criu/root.ts';
 import { isGivenUp } from './home/lost.ts';
 import { startLink } from './link/tls-link.ts';
+import { startRootsServer } from './locks/roots-server.ts';
+import { bootId, locksDirectory } from './locks/service.ts';
 import { mfsPlace, startMfs } from './mfs/server.ts';
 import { type Migration, type MigrationOptions, startMigration } from './migration.ts';
 import { answerPower } from './server-questions.ts';
 
-export interface PeersOptions extends Omit<MigrationOptions, 'link' | 'rootOf' | 'image'> {
+export interface PeersOptions extends Omit<MigrationOptions, 'link' | 'rootOf' | 'locate' | 'image'> {
   /** Path of this program's file. */
   readonly program: string | undefined;
   /** Seconds for which /mfs keeps names and attributes. */
@@ -51,10 +53,13 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
     return undefined;
   });
   const inUse = () => migration?.homes() ?? new Set<number>();
-  const roots = mfs === undefined ? undefined : await startRoots({ self: self.id, mounts: kernelMounts(mfs.port), inUse, log });
-  if (roots !== undefined) {
+  const isLost = (home: number): boolean => members().find(({ id }) => id === home)?.isLost ?? true;
+  const rootsServer = mfs && (await startRootsServer({ directory: locksDirectory, nfs: mfs.nfs, link, boot: bootId(), isLost, log }));
+  const roots = rootsServer && (await startRoots({ self: self.id, mounts: kernelMounts(rootsServer), inUse, log }));
+  if (mfs !== undefined && roots !== undefined) {
     try {
-      migration = await startMigration({ ...options, link, rootOf: roots.rootOf, image: bootedImage(await readFile('/proc/self/mountinfo', 'utf8')) });
+      const image = bootedImage(await readFile('/proc/self/mountinfo', 'utf8'));
+      migration = await startMigration({ ...options, link, rootOf: roots.rootOf, locate: mfs.locate, image });
     } catch (error) {
       log('warn', 'migration.absent', { reason: sentence(error), hint: error instanceof FarmError ? error.hint : undefined });
     }
@@ -66,6 +71,7 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
     async close() {
       await migration?.close();
       await roots?.close();
+      await rootsServer?.close();
       await mfs?.close();
       await link.close();
     },

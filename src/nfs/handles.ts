@@ -20,6 +20,16 @@ export interface HandleFields {
   readonly object: ObjectId;
 }
 
+/** Returns the owner that a handle of `handleBytes` claims; the handle is not verified. */
+export function ownerIn(handle: Buffer): number {
+  return handle.readUInt32BE(4);
+}
+
+/** Returns the number that clients see for a file of joined trees (fileid3): its owner and its object. */
+export function fileNumberIn(handle: Buffer): bigint {
+  return (BigInt(ownerIn(handle)) << 32n) | BigInt(handle.readUInt32BE(12));
+}
+
 const mac = Buffer.alloc(macBytes);
 
 /** Makes and reads handles with one secret. Handles are not cached: the MAC costs less than a look-up in a cache would (decisions/nfs-speed.md). */

@@ -63,6 +63,21 @@ export const voidBody: Body = { encode: () => {} };
 /** Procedure 0 of every version of every program (RFC 5531 12.1). */
 export const nullProcedure: Procedure = { name: 'NULL', once: false, run: () => voidBody };
 
+/** Returns a program of one version whose procedures may all run twice. `numbers` has the number of each procedure by its name. */
+export function programOf<Numbers extends Readonly<Record<string, number>>>(
+  number: number,
+  version: number,
+  numbers: Numbers,
+  runs: { readonly [Name in keyof Numbers]?: Procedure['run'] },
+): Program {
+  const table: Procedure[] = [nullProcedure];
+  for (const [name, index] of Object.entries(numbers)) {
+    const run = runs[name];
+    if (run !== undefined) table[index] = { name, once: false, run };
+  }
+  return { number, versions: new Map([[version, table]]) };
+}
+
 /** Returns the answer to one message. Throws `WireError` for a message that is not a call and so cannot be answered. */
 export function answer(answering: AnswerContext, peer: Peer, message: Buffer): Reply | Promise<Reply> {
   const reader = new ByteReader(message);

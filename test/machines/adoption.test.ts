@@ -20,6 +20,10 @@ afterEach(async ({ task }) => {
 
 /** `pause` is a line of Perl that writes the program's pid into `pid`, and waits for the file `go`. `waiting` prints that pid. */
 const pause = 'open P, ">pid.new"; print P $$; close P; rename "pid.new", "pid"; select undef, undef, undef, 0.02 until -e "go";';
+/** A line of Perl that locks the file `lock` by fcntl(2), or ends with 1. */
+const fcntlLock = 'open L, ">>lock"; fcntl L, 6, $lock = pack "s x30", 1 or exit 1;';
+const readLock = 'open L, "+>lock"; syswrite L, "x"; fcntl L, 6, $lock = pack "x32" or exit 1;';
+const mappedLock = `${readLock} syscall 9, 0, 4096, 1, 1, fileno L, 0;`;
 const prelude = `cd "$(mktemp -d)"; waiting() { until [ -e pid ]; do sleep 0.02; done; cat pid; }
 moved() { P=$(waiting); for node in "$@"; do move $P $node; done; }\n`;
 const run = (script: string): Promise<string> => nodes.run(prelude + script);
@@ -218,7 +222,11 @@ describe('at a terminal', { timeout: limit }, () => {
 describe('a program that cannot be adopted goes on as it was', { timeout: limit }, () => {
   test.each([
     ['a socket', 'socket S, 2, 2, 0;', /has a socket/],
-    ['a lock', 'open L, ">lock"; flock L, 2;', /holds a lock on \/tmp\/.*\/lock/],
+    ['an exclusive lock of fcntl', fcntlLock, /holds a lock on \/tmp\/.*\/lock, which cannot/],
+    ['a lock on a directory', 'open L, "."; flock L, 1;', /holds a lock on \/tmp\/.*, which is no regular file/],
+    ['a shared lock of fcntl on a file that it has mapped', mappedLock, /holds a lock on \/tmp\/.*\/lock, which cannot/],
+    ['both kinds of lock on one file', `${readLock} flock L, 2;`, /holds a lock on \/tmp\/.*\/lock, which cannot/],
+    ['a lock below /usr', 'open L, "/usr/bin/perl"; flock L, 1;', /holds a lock on \/usr\/bin\/perl, which cannot/],
     ['shared memory', 'syscall 9, 0, 4096, 3, 0x21, -1, 0;', /may share memory with other programs/],
     ['a named pipe', 'system "mkfifo fifo"; open F, "+<fifo";', /has the named pipe/],
     ['a sandbox', 'syscall 157, 38, 1, 0, 0, 0;', /runs in a container or a sandbox/],
@@ -297,9 +305,9 @@ describe('a job of mosrun', { timeout: limit }, () => {
     expect(await run(`mosrun perl -e '$big = "x" x 2e7; ${pause}' & ${begun}; ${measured}; move $J 2; touch go; wait`)).toBe('done\n');
   });
 
-  test('stays at home as long as it has a lock, which keeps others out', async () => {
-    const job = `open L, ">lock"; flock L, 2; ${pause} close L; open F, ">free"; select undef, undef, undef, 0.02 until -e "end"`;
-    const said = await run(`mosrun perl -e '${job}' & ${begun}; move $J 2; flock -n lock true || echo held
+  test('stays at home as long as it has an exclusive lock of fcntl, which keeps others out', async () => {
+    const job = `${fcntlLock} ${pause} close L; open F, ">free"; select undef, undef, undef, 0.02 until -e "end"`;
+    const said = await run(`mosrun perl -e '${job}' & ${begun}; move $J 2; perl -e '${fcntlLock}' || echo held
       touch go; until [ -e free ]; do sleep 0.02; done; ask $J 2 > /dev/null; until show $J | grep -q '"node":2'; do sleep 0.1; done; touch end; wait $J; echo $?`);
     expect(said).toMatch(/^failed: .*perl \(\d+\) holds a lock on \/tmp\/.*\/lock, .*\nheld\n0\n$/);
   });

@@ -1,10 +1,11 @@
 // Fork and forget, on three machines: programs that no mosrun has started spread by themselves, also from a closed home, and guests give way to people and to a shutdown.
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseDocument } from 'yaml';
 import { together } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
+import { lockScripts, locksHold } from './nodes/locks.ts';
 
 let three: ThreeNodes;
 const n1 = (line: string, seconds?: number) => three.on('n1', line, seconds);
@@ -29,7 +30,7 @@ syswrite($device, pack("qqSSl", 0, 0, @$_)) or die for [1, 42, 1], [0, 0, 0], [1
 };
 
 beforeAll(async () => {
-  three = await startThreeNodes('spreading-test', { files: () => files, ...together });
+  three = await startThreeNodes('spreading-test', { files: () => ({ ...files, ...lockScripts }), ...together });
   chmodSync(three.home, 0o1777);
   await n1('install -d -o 1000 -g 1000 -m 700 /home/ada');
   const config = join(three.directory, 'farm.yaml');
@@ -85,10 +86,15 @@ test('an agent knows the kernel of its node, not that of the machine that has bu
   expect(told).toBe(real);
 });
 
-test('a node that is shut down first sends its guests away', async () => {
+describe('file locks', () => locksHold(() => three));
+
+test('a node that is shut down first sends its guests away, and frees the locks of those that cannot go', async () => {
+  const mapped = `ask 'range(TRY, WRITE, 0, 1) and syscall 9, 0, 4096, 1, 1, fileno L, 0'`;
+  expect(await n1(`. /root/locks.sh; begin /tmp mosrun -L -j3; ${mapped}; go 2 2>&1`)).toMatch(/^yes\n.*holds a lock on .*cannot be handed over.*\n3$/s);
   await n1('rm -f /run/enough; loop > /run/loop.1 & P=$!; sleep 2; migrate $P n3; echo 1 > /hpc/jobs/$P/lock', 300);
   expect(await n1('cat /hpc/jobs/$P/where')).toBe('3');
   await three.on('n3', '(sleep 1; systemctl poweroff) &');
   await expect.poll(() => n1('sleep 1; cat /hpc/jobs/$P/where'), patiently).not.toBe('3');
   expect(await n1('touch /run/enough; wait $P; echo $?; cat /run/loop.1')).toBe('0\n2100000');
+  expect(await n1('until [ $(part 0) = free ]; do sleep 1; done; journalctl -u farm-agent -o cat | grep -c locks.freed; true')).toBe('0');
 });

@@ -3,6 +3,7 @@
 import { createInterface } from 'node:readline';
 import { kernelMounts, startRoots } from '../../src/agent/criu/root.ts';
 import { startLink } from '../../src/agent/link/tls-link.ts';
+import { startRootsServer } from '../../src/agent/locks/roots-server.ts';
 import { isFilesThread, serveFilesThread } from '../../src/agent/mfs/files-thread.ts';
 import { startMfs } from '../../src/agent/mfs/server.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
@@ -42,7 +43,8 @@ async function main(): Promise<void> {
     ...{ program: process.argv[1] ?? '', top, state: `${scratch}/numbers`, patience: { mfs: 8000, away: 10_000 } },
   });
   const used = new Set<number>();
-  const roots = await startRoots({ self, mounts: kernelMounts(mfs.port), inUse: () => used, log, directory: `${scratch}/roots` });
+  const server = await startRootsServer({ directory: `${scratch}/locks`, nfs: mfs.nfs, link, boot: 'first', isLost: () => false, log });
+  const roots = await startRoots({ self, mounts: kernelMounts(server), inUse: () => used, log, directory: `${scratch}/roots` });
   say('ready');
   for await (const line of createInterface({ input: process.stdin })) {
     const [order, argument = ''] = line.split(' ');
@@ -59,6 +61,7 @@ async function main(): Promise<void> {
     say('done', { order });
   }
   await roots.close();
+  await server.close();
   await mfs.close();
   await link.close();
   process.exit(0);

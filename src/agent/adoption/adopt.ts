@@ -16,8 +16,10 @@ import { criuError } from '../criu/criu-words.ts';
 import type { JobEngineService } from '../criu/engine.ts';
 import type { Ends } from '../criu/holder.ts';
 import { forgetRecord } from '../criu/job-record.ts';
-import { launch } from '../criu/launch.ts';
+import { type Beginning, launch } from '../criu/launch.ts';
+import { locksOf } from '../criu/look.ts';
 import { forgetSession, mendImages } from '../criu/mending.ts';
+import { passLocks } from '../criu/passing-locks.ts';
 import { statOf, textNow } from '../criu/processes.ts';
 import { checkSameFiles } from '../criu/same-files.ts';
 import { letSleepOn, sleepersOf } from '../criu/sleepers.ts';
@@ -73,10 +75,11 @@ export async function adopt(spec: JobSpec, start: number, copied: () => void, op
     writeOrigin(place, { origin, start, nice });
     if (nice !== undefined) renice(held.threads(), hurriedNice);
     const images = join(place.directory, 'images');
+    const heir = await passLocks(await locksOf(held.pids(), true), (passing) => places.passLocks(spec.home, passing));
     const sleepers = sleepersOf(held.threads(), before);
     await dump(spec, held, images, channels, helpersOf(places, spec.id)).finally(() => letSleepOn(sleepers));
     await mendImages(images, sleepers);
-    const first = await restore(places, spec, place, ends, images, channels);
+    const first = await restore(places, spec, place, ends, { images, channels, heir });
     const threads = place.cgroup.threads().filter((thread) => thread !== first);
     if (nice !== undefined) renice(threads, nice);
     await rm(images, { recursive: true });
@@ -137,8 +140,13 @@ async function dump({ deputy }: JobSpec, held: Cgroup, images: string, channels:
   await rm(join(images, 'criu.log'));
 }
 
+interface Dumped extends Pick<Beginning, 'heir'> {
+  readonly images: string;
+  readonly channels: readonly Channel[];
+}
+
 /** Starts the job's first process, the relay, which restores the program. Returns the relay's pid; all of the job stands frozen. */
-async function restore(places: Places, spec: JobSpec, place: Place, ends: Ends, images: string, channels: readonly Channel[]): Promise<number> {
+async function restore(places: Places, spec: JobSpec, place: Place, ends: Ends, { images, channels, heir }: Dumped): Promise<number> {
   await writeFile(join(images, 'standing'), standingScript, { mode: 0o700 });
   const { path } = place.cgroup;
   const cgroupFiles = [join(path, 'cgroup.procs'), join(path, 'cgroup.freeze'), join(places.cgroups, holders, 'cgroup.procs')];
@@ -151,7 +159,7 @@ async function restore(places: Places, spec: JobSpec, place: Place, ends: Ends, 
   ];
   try {
     const main = /* sh */ 'exec perl -e "$FARM_RELAY" -- "$@"';
-    const first = await launch(places, spec, place, ends, { main, words, environment: { FARM_RELAY: relayScript }, fds });
+    const first = await launch(places, spec, place, ends, { main, words, environment: { FARM_RELAY: relayScript }, fds, heir });
     await checkSameFiles(images, place.cgroup.pids());
     await place.cgroup.take(first);
     return first;

@@ -54,6 +54,7 @@ export function channelsOf(pid: number, descriptors: readonly Surveyed[], waitin
     if (isTerminal(one)) return ofTerminal(one, same, keptOf);
     if (one.type === 'pipe') return ofPipe(one, same, keptOf);
     if (one.type === 'file') return ofFile(one, same, keptOf, waiting);
+    if (same.some(isLocked)) throw refusal(`it holds a lock on ${one.link}, which is no regular file`);
     if (one.type === 'fifo') throw refusal(`it has the named pipe ${one.link} open`);
     if (one.link.startsWith('anon_inode:') && same.some(isShared)) throw refusal(`it shares ${one.link} with another program`);
     return [];
@@ -86,6 +87,9 @@ function ofFile(one: Surveyed, same: readonly Surveyed[], keptOf: Kept, waiting:
   // Two nodes that append to one file overwrite each other's lines: open(2), O_APPEND on NFS.
   const needsDeputy = (each: Surveyed): boolean =>
     (isAppended(each) && (each.fd <= 2 || each.others.length > 0)) || each.others.some((other) => isRemoved || (other.isShared && !waiting.has(other.pid)));
+  // The lock would stay with the deputy or the neighbour when the program lets it go.
+  if (same.some(isLocked) && same.some((each) => needsDeputy(each) || isShared(each) || each.fd === 2))
+    throw refusal(`it holds a lock on ${link} together with other programs`, 'start it with mosrun, or with flock --close');
   const descriptions = [...new Set(same.map(({ description }) => description))].map((name) => same.filter(({ description }) => description === name));
   if (!same.some(needsDeputy))
     return descriptions
@@ -112,6 +116,10 @@ function isShared({ others }: Surveyed): boolean {
   return others.some((other) => other.isShared);
 }
 
-function refusal(message: string): FarmError {
-  return new FarmError('process.immovable', message, 'start it with mosrun, or let it run here');
+function isLocked({ locks }: Surveyed): boolean {
+  return locks.length > 0;
+}
+
+function refusal(message: string, remedy = 'start it with mosrun, or let it run here'): FarmError {
+  return new FarmError('process.immovable', message, remedy);
 }

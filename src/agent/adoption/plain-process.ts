@@ -1,7 +1,9 @@
 // Reads what /proc says of a plain process, which is one that belongs to no job, and of its descendants.
 // Everything here is read synchronously: the kernel answers these files without waiting for a disk or a server.
+
 import { readdirSync, readlinkSync } from 'node:fs';
 import { FarmError, systemCode } from '../../base/errors.ts';
+import { type FileLock, parseLocks } from '../criu/file-locks.ts';
 import { type ProcessStat, parseProcessStat, textNow } from '../criu/processes.ts';
 
 /** An open descriptor: proc_pid_fd(5), proc_pid_fdinfo(5). */
@@ -14,7 +16,7 @@ export interface Descriptor {
   readonly mount: number;
   /** The inode's number as text: it may have 64 bits. */
   readonly inode: string;
-  readonly isLocked: boolean;
+  readonly locks: readonly FileLock[];
 }
 
 export interface PlainProcess extends ProcessStat {
@@ -95,7 +97,7 @@ export function describe(pid: number, fd: number, link: string): Descriptor | un
   const info = textNow(`/proc/${pid}/fdinfo/${fd}`);
   const field = (name: string): string => new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(info)?.[1] ?? '0';
   if (info === '' || link === '') return undefined;
-  return { pid, fd, link, flags: Number.parseInt(field('flags'), 8), mount: Number(field('mnt_id')), inode: field('ino'), isLocked: /^lock:/m.test(info) };
+  return { pid, fd, link, flags: Number.parseInt(field('flags'), 8), mount: Number(field('mnt_id')), inode: field('ino'), locks: parseLocks(info) };
 }
 
 function linkOf(path: string): string {

@@ -1,4 +1,5 @@
 // Finds the reasons for which a plain process is not adopted. Pure. docs/adoption.md
+import { isBoundAtHome } from '../criu/file-locks.ts';
 import { obstaclesOf } from '../criu/obstacles.ts';
 import { parseMemory } from '../criu/processes.ts';
 import { readLimits } from '../home/caller.ts';
@@ -73,10 +74,10 @@ function ofProcess(process: PlainProcess, first: PlainProcess, agent: PlainProce
 }
 
 function ofDescriptor(process: PlainProcess, descriptor: Descriptor): readonly Obstacle[] {
-  const { link, isLocked, fd } = descriptor;
+  const { link, locks, fd } = descriptor;
   const refuse = (code: string, what: string): readonly Obstacle[] => [{ code, message: `${who(process)} ${what}`, remedy: underMosrun }];
   if (link.startsWith('socket:')) return refuse('socket', 'has a socket');
-  if (isLocked) return refuse('lock', `holds a lock on ${link}, which other programs of this node would not see any more`);
+  if (locks.some((lock) => isBoundAtHome(lock, link))) return refuse('lock', `holds a lock on ${link}, which cannot be handed over to another node`);
   if (/^anon_inode:\[?(?:inotify|fanotify|pidfd)|^pidfd:/.test(link)) return refuse('watcher', 'watches files or processes of this node');
   if (isTerminal(descriptor) || /^\/dev\/(?:null|zero|full|random|urandom)$/.test(link)) return [];
   // The other devices of higher descriptors are named by `ofEveryJob`.

@@ -24,6 +24,9 @@ import { checkSameFiles } from './same-files.ts';
 /** Pause between two looks for sessions that criu has made, in milliseconds. Each new session begins without precedence. */
 const lookEvery = 50;
 
+/** Time for the restore of a job that moves with locks, in milliseconds. criu waits for each lock, and the job stands meanwhile. */
+const locksPatience = 60_000;
+
 /** Builds a running job from its parts on this node. */
 export type Build = (body: Body, sides: Sides) => Job;
 
@@ -64,13 +67,18 @@ export class Arrival implements ArrivingJob {
     this.holder = holder;
     this.sides = sides;
     try {
-      const given = { input: ends.input.reader, output: ends.output.writer, errors: ends.errors?.writer, status: ends.status.writer };
-      this.restorer = await startRestorer({ places, spec, directory, cgroup: this.cgroup.path, ends: given });
+      this.restorer = await this.startRestorer(ends);
       return ends;
     } catch (error) {
       closeEnds(ends);
       throw error;
     }
+  }
+
+  private startRestorer({ input, output, errors, status }: Ends, heir?: string): Promise<Restorer> {
+    const { places, spec, directory } = this;
+    const ends = { input: input.reader, output: output.writer, errors: errors?.writer, status: status.writer };
+    return startRestorer({ places, spec, directory, cgroup: this.cgroup.path, heir, ends });
   }
 
   /** Takes over a job that stood here when the previous agent ended. */
@@ -119,7 +127,7 @@ export class Arrival implements ArrivingJob {
   }
 
   private async stand(images: string, unread: Buffer, consume: boolean): Promise<void> {
-    const { pipes, cpuTime } = readJson(await readFile(join(images, passportName), 'utf8'), readPassport);
+    const { pipes, cpuTime, heir, hasLocks } = readJson(await readFile(join(images, passportName), 'utf8'), readPassport);
     const { spec, directory, cgroup } = this;
     const ends = await this.ends;
     const { holder, restorer } = this;
@@ -127,7 +135,9 @@ export class Arrival implements ArrivingJob {
       throw new FarmError('job.unrestorable', `job ${spec.id} is not awaited here`, 'it can be restored once');
     this.ends = undefined;
     try {
-      const pid = await hurriedWhile(cgroup, restorer.restore(images, pipes, consume));
+      const fitting = heir === undefined ? restorer : await restorer.dismiss().then(() => this.startRestorer(ends, heir));
+      const restoring = hurriedWhile(cgroup, fitting.restore(images, pipes, consume));
+      const pid = await (hasLocks === true ? Promise.race([restoring, locksRefused()]) : restoring);
       if (!cgroup.events().frozen) await cgroup.freeze();
       await checkSameFiles(images, cgroup.pids());
       this.body = { spec, directory, cgroup, pid, holder, pipes: namesOf(ends), cpuTime };
@@ -188,4 +198,9 @@ async function hurriedWhile<Value>(cgroup: Cgroup, restoring: Promise<Value>): P
     over.abort();
     await pushed;
   }
+}
+
+async function locksRefused(): Promise<never> {
+  await delay(locksPatience, undefined, { ref: false });
+  throw new FarmError('job.unrestorable', 'it has not got its locks here within a minute', 'see whether another program locks the same file by another call');
 }

@@ -11,6 +11,7 @@ import { isJobId, type JobId } from '../../cluster/job-id.ts';
 import type { RootOf } from '../job/types.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import { Cgroup } from './cgroup.ts';
+import type { PassLocks } from './passing-locks.ts';
 
 /** The places where the job engine keeps its jobs. */
 export interface Places {
@@ -20,7 +21,10 @@ export interface Places {
   readonly cgroups: string;
   /** The directory that jobs have as /dev. */
   readonly devices: string;
+  /** Id of this node; undefined if it is the home of no job. */
+  readonly self?: number | undefined;
   readonly rootOf: RootOf;
+  readonly passLocks: PassLocks;
   /** Returns true if a job gets this mount from this node instead of its home: the same files, and nearer. */
   readonly isOwn: (spec: JobSpec, mount: string) => boolean;
 }

@@ -121,6 +121,8 @@ export interface RestorerOptions {
   /** Directory of the job. */
   readonly directory: string;
   readonly cgroup: string;
+  /** The address of a root for this job alone. */
+  readonly heir?: string | undefined;
   /** Descriptors that the job gets as its pipes. */
   readonly ends: { readonly input: number; readonly output: number; readonly errors: number | undefined; readonly status: number };
 }
@@ -132,6 +134,8 @@ export interface Restorer {
    * the pipes in the images. `consume`: true if pages leave the images as they are restored. Throws FarmError `job.unrestorable`.
    */
   restore(images: string, pipes: PipeNames, consume: boolean): Promise<number>;
+  /** Ends the process, in place of `restore`. */
+  dismiss(): Promise<unknown>;
 }
 
 /**
@@ -182,8 +186,8 @@ async function makeMountPoints(paths: readonly string[]): Promise<void> {
  * Starts a process that waits to restore a job, before the job stands still: the user waits for every process that is started later. The process ends with
  * those of the cgroup.
  */
-export async function startRestorer({ places, spec, directory, cgroup, ends }: RestorerOptions): Promise<Restorer> {
-  const root = await places.rootOf(spec.home);
+export async function startRestorer({ places, spec, directory, cgroup, heir, ends }: RestorerOptions): Promise<Restorer> {
+  const root = await places.rootOf(spec.home, heir);
   if (root === '/') await makeMountPoints(mountSources(places, spec, root));
   const at = join(directory, 'root');
   const action = join(directory, 'standing');
@@ -207,6 +211,10 @@ export async function startRestorer({ places, spec, directory, cgroup, ends }: R
   child.stdin?.on('error', () => {}); // the exit status says more
   await ready(child, ended); // until then the process may be outside of the cgroup, and would not end with it
   return {
+    dismiss() {
+      child.stdin?.end();
+      return ended;
+    },
     async restore(images, pipes, consume) {
       const names = [pipes.input, pipes.output, pipes.status, pipes.errors].filter((name) => name !== undefined);
       if (!names.every((name) => pipeForm.test(name))) throw new FarmError('job.unrestorable', 'the images do not say which pipes are its own');

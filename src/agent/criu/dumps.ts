@@ -16,7 +16,7 @@ const pageBytes = 4096;
 export const passportName = 'passport.json';
 
 /** Freezes the job and calls `dump`, which leaves images in `directory` that are ready to be restored. criu waits already, so the job stands only briefly. */
-type Saving<Value> = (dump: (sleepers: readonly Sleeper[]) => Promise<void>, directory: string) => Promise<Value>;
+type Saving<Value> = (dump: (sleepers: readonly Sleeper[], locks?: Pick<Passport, 'heir' | 'hasLocks'>) => Promise<void>, directory: string) => Promise<Value>;
 
 export class Dumps {
   private readonly body: Body;
@@ -62,10 +62,10 @@ export class Dumps {
     const { directory } = options;
     const { cgroup, pipes, cpuTime } = this.body;
     return this.withDumper('dump', options, (dumper) =>
-      saving(async (sleepers) => {
+      saving(async (sleepers, locks) => {
         await dumper.dump();
         await mendImages(directory, sleepers);
-        await writeFile(join(directory, passportName), JSON.stringify({ pipes, cpuTime: cpuTime + cgroup.cpuTime() } satisfies Passport));
+        await writeFile(join(directory, passportName), JSON.stringify({ pipes, cpuTime: cpuTime + cgroup.cpuTime(), ...locks } satisfies Passport));
       }, directory),
     );
   }

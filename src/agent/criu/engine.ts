@@ -8,14 +8,13 @@ import { run } from '../../base/processes.ts';
 import type { JobEngine, RootOf, RunningJob } from '../job/types.ts';
 import { equal, first, last, setWeight, weighBelow } from '../machine/precedence.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
-import type { Obstacle } from '../messages/jobs.ts';
 import { Arrival } from './arriving-job.ts';
 import { holders, makePlace, type Place, type Places, removePlace } from './body.ts';
 import { closeEnds, closeSides, type Ends, type Held, namesOf, type Sides, startHolder } from './holder.ts';
 import type { Body } from './job-record.ts';
 import { writeRecord } from './job-record.ts';
 import { freshBeginning, launch } from './launch.ts';
-import { lookAt } from './look.ts';
+import type { PassLocks } from './passing-locks.ts';
 import { Job } from './running.ts';
 import { type Found, takeOverJobs } from './taking-over.ts';
 
@@ -24,6 +23,8 @@ export interface JobEngineOptions {
   /** Id of this node. Default: it is the home of no job. */
   readonly self?: number;
   readonly rootOf: RootOf;
+  /** Default: a job with an exclusive lock does not move. */
+  readonly passLocks?: PassLocks;
   /** Returns true if a job gets this mount of spec.mounts from this node instead of its home: the same files, and nearer. Default: never. */
   readonly isOwn?: (spec: JobSpec, mount: string) => boolean;
   /** Directory for jobs, on which a tmpfs is mounted. Default: /run/farm-agent/jobs. */
@@ -63,12 +64,13 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
     jobs,
     cgroups: options.cgroups ?? '/sys/fs/cgroup/farm-jobs',
     devices: `${jobs}/dev`,
+    self: options.self,
     rootOf: options.rootOf,
+    passLocks: options.passLocks ?? (() => Promise.reject(new FarmError('job.immovable', 'it holds a lock, and nobody keeps locks here'))),
     isOwn: options.isOwn ?? (() => false),
   };
   await prepare(places);
-  const look = (body: Body): Promise<readonly Obstacle[]> => lookAt(body, body.spec.home === options.self);
-  const build = (body: Body, sides: Sides): Job => new Job(places, body, sides, look);
+  const build = (body: Body, sides: Sides): Job => new Job(places, body, sides);
 
   const make: JobEngineService['make'] = async (spec, begin, recorded) => {
     const place = await makePlace(places, spec.id);

@@ -2,10 +2,10 @@
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { amount, text, whole } from '../../base/fields.ts';
+import { amount, flag, text, whole } from '../../base/fields.ts';
 import { jsonIn, replaceFile } from '../job/kept-file.ts';
 import { readSpec } from '../messages/job-spec.ts';
-import type { Shaped } from '../messages/shapes.ts';
+import { rootAddress } from '../messages/locks.ts';
 import { inner, optional, shape, wholeIn, wordOf } from '../messages/shapes.ts';
 import type { Place } from './body.ts';
 
@@ -17,8 +17,14 @@ const passport = {
 };
 
 /** Reads the facts that go with the images of a job. */
-export const readPassport = shape(passport);
-export type Passport = Shaped<typeof passport>;
+export const readPassport = shape({
+  ...passport,
+  /** The address of the root on which the job has to be restored, to get its exclusive locks. */
+  heir: optional(rootAddress),
+  /** True if the job moves with locks, for which criu may have to wait. */
+  hasLocks: optional(flag),
+});
+export type Passport = ReturnType<typeof readPassport>;
 export type PipeNames = Passport['pipes'];
 
 const readJobRecord = shape({

@@ -20,6 +20,8 @@ export interface Beginning {
   readonly environment: Readonly<Record<string, string>>;
   /** Further descriptors, which the script has from number 5 on. */
   readonly fds: readonly number[];
+  /** The address of a root for this job alone, on which it gets the locks of the program that it replaces. */
+  readonly heir?: string | undefined;
 }
 
 /** Returns the beginning of a job that starts its program anew. */
@@ -30,7 +32,7 @@ export function freshBeginning(spec: JobSpec): Beginning {
 
 /** Returns the process id of the first process. Throws FarmError `job.start`; only processes in the job's cgroup can be left then. */
 export async function launch(places: Places, spec: JobSpec, { directory, cgroup }: Place, ends: Ends, beginning: Beginning): Promise<number> {
-  const root = await places.rootOf(spec.home);
+  const root = await places.rootOf(spec.home, beginning.heir);
   const init = ['-e', initScript, '--', callsWord(), cgroup.path, root, join(directory, 'root'), spec.hostname, places.devices, String(spec.mounts.length)];
   const sources = mountSources(places, spec, root);
   const words = [...spec.mounts.flatMap((path, index) => [sources[index] ?? path, path]), ...beginning.words];

@@ -7,8 +7,9 @@ import { readFile } from 'node:fs/promises';
 import { ifGone, systemCode } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
 import type { Obstacle } from '../messages/jobs.ts';
+import { type HeldLock, locksOfProcess } from './file-locks.ts';
 import type { Body } from './job-record.ts';
-import { type OpenFile, obstaclesOf, type ProcessFacts, type SocketFacts, socketInode } from './obstacles.ts';
+import { obstaclesOf, type ProcessFacts, type SocketFacts, socketInode } from './obstacles.ts';
 import { parseProcessStat } from './processes.ts';
 import { parseInetSockets, parseInodes, parseUnixSockets } from './sockets.ts';
 
@@ -25,6 +26,8 @@ export async function lookAt(body: Body, isAtHome: boolean): Promise<readonly Ob
 
 async function processFacts(pid: number, isAtHome: boolean): Promise<ProcessFacts> {
   const [stat = '', status = '', limits = ''] = ['stat', 'status', 'limits'].map((name) => readFileSync(`/proc/${pid}/${name}`, 'utf8'));
+  const files = descriptorsOf(pid);
+  const locks = await locksOfProcess(pid, files, isAtHome);
   const lockLimit = /^Max locked memory +(\S+)/m.exec(limits)?.[1];
   return {
     pid,
@@ -33,7 +36,7 @@ async function processFacts(pid: number, isAtHome: boolean): Promise<ProcessFact
     locked: Number(/^VmLck:\s+(\d+)/m.exec(status)?.[1] ?? 0) * 1024,
     lockLimit: lockLimit === undefined || lockLimit === 'unlimited' ? undefined : Number(lockLimit),
     tracer: Number(/^TracerPid:\s+(\d+)/m.exec(status)?.[1] ?? 0),
-    files: readdirSync(`/proc/${pid}/fd`).flatMap((fd) => openFile(pid, fd, isAtHome) ?? []),
+    files: files.map(({ fd, path }) => ({ path, isBound: locks.some((lock) => lock.fd === fd && lock.isBound) })),
     maps: mappedFiles(await readFile(`/proc/${pid}/maps`, 'utf8')),
     namespaces: namespacesOf(pid),
   };
@@ -44,12 +47,14 @@ export function mappedFiles(maps: string): readonly string[] {
   return [...new Set([...maps.matchAll(/^\S+ \S+ \S+ \S+ \d+ +(\/.*)$/gm)].map(([, path = '']) => path))];
 }
 
-function openFile(pid: number, fd: string, isAtHome: boolean): OpenFile | undefined {
-  return ifThere(() => {
-    const path = readlinkSync(`/proc/${pid}/fd/${fd}`);
-    // A lock that was taken away from home is unseen there in any case, and must not keep the job from going back.
-    return { path, isLocked: isAtHome && path.startsWith('/') && /^lock:/m.test(readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'utf8')) };
-  });
+function descriptorsOf(pid: number): readonly { readonly fd: number; readonly path: string }[] {
+  return readdirSync(`/proc/${pid}/fd`).flatMap((fd) => ifThere(() => ({ fd: Number(fd), path: readlinkSync(`/proc/${pid}/fd/${fd}`) })) ?? []);
+}
+
+/** Returns the locks of processes that programs of their home have to see. */
+export async function locksOf(pids: readonly number[], isAtHome: boolean): Promise<readonly HeldLock[]> {
+  const each = async (pid: number) => locksOfProcess(pid, descriptorsOf(pid), isAtHome);
+  return (await Promise.all(pids.map((pid) => each(pid).catch(ifEnded)))).flatMap((locks) => locks ?? []);
 }
 
 function namespacesOf(pid: number): readonly string[] {

@@ -24,8 +24,8 @@ export interface ProcessFacts {
 
 export interface OpenFile {
   readonly path: string;
-  /** True if the process has a lock on the file that other programs of its home can see. */
-  readonly isLocked?: boolean;
+  /** True if the process has a lock on the file that cannot be handed over to another node. */
+  readonly isBound?: boolean;
 }
 
 export interface SocketFacts {
@@ -90,7 +90,7 @@ function ofProcess(process: ProcessFacts, namespaces: readonly string[]): readon
   return found;
 }
 
-function ofFile(process: ProcessFacts, { path, isLocked }: OpenFile, job: JobFacts, inside: ReadonlySet<string>): readonly Obstacle[] {
+function ofFile(process: ProcessFacts, { path, isBound }: OpenFile, job: JobFacts, inside: ReadonlySet<string>): readonly Obstacle[] {
   const inode = socketInode(path);
   if (inode !== undefined) return ofSocket(process, job.sockets.get(inode), inside);
   const object = /^anon_inode:\[?([^\]]+)\]?$/.exec(path)?.[1];
@@ -103,9 +103,9 @@ function ofFile(process: ProcessFacts, { path, isLocked }: OpenFile, job: JobFac
   if (isDevice(path)) return [device(process, path, 'has open')];
   const removed = ofRemoved(process, path, 'has open');
   if (removed.length > 0) return removed;
-  if (isLocked === true && !path.startsWith('/dev/shm/')) {
-    const message = `${who(process)} holds a lock on ${path}, which other programs would not see any more`;
-    return [{ code: lockObstacle, message, remedy: 'it moves when it has let the lock go; take the lock outside of the job: flock FILE mosrun PROGRAM' }];
+  if (isBound === true) {
+    const message = `${who(process)} holds a lock on ${path}, which cannot be handed over to another node`;
+    return [{ code: lockObstacle, message, remedy: 'it moves when it has let the lock go; or start it on another node: mosrun -b PROGRAM' }];
   }
   return [];
 }

@@ -2,15 +2,17 @@
 // The tree of another home is mounted when the first job needs it, and stays as long as a job of that home is here.
 import { mkdir, readdir, readFile, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { sentence } from '../../base/errors.ts';
+import { FarmError, sentence } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { run } from '../../base/processes.ts';
 import type { RootOf } from '../job/types.ts';
-import { isNfsMount, mountLoopback, unmount } from '../mfs/loopback-mount.ts';
-import { rootOptions } from '../mfs/mount-options.ts';
-import { nodeNumber, rootsPath } from '../mfs/node-relay.ts';
+import { rootAddressIn, sharedAddress } from '../locks/private-network.ts';
+import type { RootsServer } from '../locks/roots-server.ts';
+import { mountError, unmount } from '../mfs/loopback-mount.ts';
+import { nodeNumber } from '../mfs/node-relay.ts';
+import { parseMounts } from '../mfs/shown-mounts.ts';
 
-/** Directory in which the roots are mounted, each under the number of its home. */
+/** Directory in which the roots are mounted, each under the number of its home; the root of one job alone as `HOME-ADDRESS`. */
 export const rootsDirectory = '/run/farm-agent/roots';
 
 /** Pause between searches for unused roots, and time for which a root waits for the job that it was mounted for, in milliseconds. */
@@ -25,21 +27,32 @@ const bootLeast = 10_000;
 /** The operations of the kernel; tests have others. */
 export interface RootMounts {
   readonly has: (at: string) => Promise<boolean>;
-  /** Throws unless the home answers and knows the root that is mounted there. A home that was booted again does not know it. */
+  /** Throws unless the home answers and knows the root that is mounted there. A home that was booted again does not know it. Also throws for a root without locks, which an older agent has mounted. */
   readonly ask: (at: string) => Promise<unknown>;
   /** Mounts the root of `home`, in place of a root that may be mounted there. Throws FarmError `hpc.mount`. */
-  readonly mount: (at: string, home: number) => Promise<void>;
+  readonly mount: (at: string, home: number, address: string) => Promise<void>;
   /** Unmounts lazily, so that nothing waits for a home that is gone. The kernel keeps everything that a job still uses. */
   readonly unmount: (at: string) => Promise<void>;
 }
 
-/** `port`: that of the service from `startMfs`. */
-export function kernelMounts(port: number): RootMounts {
+export function kernelMounts(server: Pick<RootsServer, 'mount'>): RootMounts {
+  const mountAt = async (at: string) => parseMounts(await readFile('/proc/self/mountinfo', 'latin1')).find((mount) => mount.at === at);
   return {
-    has: async (at) => isNfsMount(await readFile('/proc/self/mountinfo', 'utf8'), at),
-    // stat(1) is a process, which can be killed. A thread of the agent would wait as long as the home is silent.
-    ask: (at) => run('stat', ['-f', at], { signal: AbortSignal.timeout(answerTime) }),
-    mount: (at, home) => mountLoopback(at, port, `${rootsPath}${home}`, rootOptions),
+    has: async (at) => (await mountAt(at)) !== undefined,
+    async ask(at) {
+      if (rootAddressIn((await mountAt(at))?.options ?? '') === undefined) throw new FarmError('hpc.mount', 'it is mounted without locks');
+      // stat(1) is a process, which can be killed. A thread of the agent would wait as long as the home is silent.
+      await run('stat', ['-f', at], { signal: AbortSignal.timeout(answerTime) });
+    },
+    async mount(at, home, address) {
+      try {
+        if ((await mountAt(at)) !== undefined) await unmount(at);
+        await mkdir(at, { recursive: true });
+        await server.mount(at, home, address);
+      } catch (error) {
+        throw mountError(at, error);
+      }
+    },
     unmount,
   };
 }
@@ -65,8 +78,8 @@ export interface Roots {
 
 export async function startRoots({ self, mounts, inUse, log, directory = rootsDirectory }: RootsOptions): Promise<Roots> {
   await mkdir(directory, { recursive: true, mode: 0o700 });
-  /** Time at which each home's root was last asked for. */
-  const asked = new Map<number, number>();
+  /** Time at which each root was last asked for, by the name of its directory. */
+  const asked = new Map<string, number>();
   /** Mounts that are being looked at or made, by home. */
   const looking = new Map<number, Promise<string>>();
   /** Time at which each home's root was last seen to be good. */
@@ -93,16 +106,25 @@ export async function startRoots({ self, mounts, inUse, log, directory = rootsDi
     const at = join(directory, String(home));
     if (performance.now() - (seen.get(home) ?? Number.NEGATIVE_INFINITY) < bootLeast) return at;
     if (!(await isGood(home, at))) {
-      await mounts.mount(at, home);
+      await mounts.mount(at, home, sharedAddress);
       log('info', 'root.mounted', { home, at });
     }
     seen.set(home, performance.now());
     return at;
   };
 
-  const rootOf: RootOf = (home) => {
+  /** Mounts a root for one job. The job binds it at once, so it is soon unmounted here. */
+  const mountOwn = async (home: number, heir: string): Promise<string> => {
+    const name = `${home}-${heir}`;
+    asked.set(name, performance.now());
+    await mounts.mount(join(directory, name), home, heir);
+    return join(directory, name);
+  };
+
+  const rootOf: RootOf = (home, heir) => {
+    if (heir !== undefined) return mountOwn(home, heir);
     if (home === self) return Promise.resolve('/');
-    asked.set(home, performance.now());
+    asked.set(String(home), performance.now());
     const ready = looking.get(home) ?? mountRoot(home).finally(() => looking.delete(home));
     looking.set(home, ready);
     return ready;
@@ -111,10 +133,11 @@ export async function startRoots({ self, mounts, inUse, log, directory = rootsDi
   const sweepOnce = async (grace: number): Promise<void> => {
     const used = inUse();
     for (const name of await readdir(directory)) {
-      const home = nodeNumber(name);
+      const [number = '', heir] = name.split('-');
+      const home = nodeNumber(number);
       const at = join(directory, name);
-      if (home === undefined || used.has(home) || performance.now() - (asked.get(home) ?? Number.NEGATIVE_INFINITY) < grace) continue;
-      asked.delete(home);
+      if (home === undefined || (heir === undefined && used.has(home)) || performance.now() - (asked.get(name) ?? Number.NEGATIVE_INFINITY) < grace) continue;
+      asked.delete(name);
       seen.delete(home);
       try {
         if (await mounts.has(at)) await mounts.unmount(at);

@@ -21,6 +21,8 @@ import { instructionsOf } from './instructions.ts';
 import { imagesIn, lineOf } from './job-directory.ts';
 import type { Body } from './job-record.ts';
 import { writeRecord } from './job-record.ts';
+import { locksOf, lookAt } from './look.ts';
+import { passLocks } from './passing-locks.ts';
 import { codeOf, type ProcessStat, parseMemory, recipients, statOf, textNow } from './processes.ts';
 import { letSleepOn, type Sleeper, sleepersOf, wouldBeWoken } from './sleepers.ts';
 import { tracksWrites } from './soft-dirty.ts';
@@ -30,7 +32,7 @@ export const unreadName = 'unread';
 /** File with input that a move had taken back, and that was not in the pipe again when the previous agent ended. */
 const leftName = 'left';
 
-type Images = Pick<FrozenJob, 'images' | 'large'>;
+type Images = Pick<FrozenJob, 'images' | 'large' | 'hasLocks'>;
 const noImages: Images = { images: Buffer.alloc(0) };
 
 export class Job implements RunningJob {
@@ -50,13 +52,11 @@ export class Job implements RunningJob {
   private sleepers: readonly Sleeper[] = [];
   private away = false;
   private isRemoved = false;
-  private readonly look: (body: Body) => Promise<readonly Obstacle[]>;
 
-  constructor(places: Places, body: Body, sides: Sides, look: (body: Body) => Promise<readonly Obstacle[]>) {
+  constructor(places: Places, body: Body, sides: Sides) {
     this.places = places;
     this.body = body;
     this.dumps = new Dumps(body);
-    this.look = look;
     this.spec = body.spec;
     this.pid = body.pid;
     this.notes = jobNotes(body.directory);
@@ -123,7 +123,11 @@ export class Job implements RunningJob {
   }
 
   async obstacles(): Promise<readonly Obstacle[]> {
-    return this.look(this.body);
+    return lookAt(this.body, this.spec.home === this.places.self);
+  }
+
+  async hasKeptLocks(): Promise<boolean> {
+    return (await locksOf(this.body.cgroup.pids(), false)).length > 0;
   }
 
   mayBeCopied(): boolean {
@@ -137,7 +141,13 @@ export class Job implements RunningJob {
   freeze(pages: TakePages, begun: () => void): Promise<FrozenJob> {
     return this.dumps.last(pages, (dump, directory) => {
       begun();
-      return this.freezeToSave(() => dump(this.sleepers).then(() => imagesIn(directory)));
+      return this.freezeToSave(async () => {
+        const { home } = this.spec;
+        const locks = await locksOf(this.body.cgroup.pids(), home === this.places.self);
+        const hasLocks = locks.length > 0;
+        await dump(this.sleepers, { hasLocks, heir: await passLocks(locks, (passing) => this.places.passLocks(home, passing)) });
+        return { ...(await imagesIn(directory)), hasLocks };
+      });
     });
   }
 

@@ -21,6 +21,15 @@ export function isGivenUp({ state, since }: Pick<Member, 'state' | 'since'>, now
   return (state === 'dead' || state === 'left') && now - since >= givenUp;
 }
 
+/**
+ * Returns true if a node is down, and has been silent for a minute since `heardAt`. A node that gossip does not mention was taken out of the map, or died
+ * before this agent began.
+ */
+export function isGone({ member, now }: Pick<ThisNode, 'member' | 'now'>, id: number, heardAt: number): boolean {
+  const known = member(id);
+  return (known === undefined || known.state === 'unknown' || isGivenUp(known, now())) && now() - heardAt >= givenUp;
+}
+
 export interface LostOptions {
   readonly home: Pick<Home, 'table' | 'deputies' | 'giveUp'>;
   readonly hosting: Pick<Hosting, 'attached' | 'discard'>;
@@ -42,15 +51,10 @@ export function lostFinder({ self, link, member, now, log }: ThisNode, { home, h
     nodeLost(id);
   }
 
-  /**
-   * Returns true if a node is down, and has been silent for a minute since `heardAt`. A node that gossip does not mention was taken out of the map, or died
-   * before this agent began. In a large cluster it can also be alive, so gossip is told to ask it.
-   */
-  function isGone(id: number, heardAt: number): boolean {
-    const known = member(id);
-    if (known?.state === 'unknown') members.checks.add(id);
-    const isDown = known === undefined || known.state === 'unknown' || isGivenUp(known, now());
-    if (id === self || !isDown || now() - heardAt < givenUp) return false;
+  /** Gives a node up if it is gone. In a large cluster a node that gossip does not mention can be alive, so gossip is told to ask it. */
+  function isLost(id: number, heardAt: number): boolean {
+    if (member(id)?.state === 'unknown') members.checks.add(id);
+    if (id === self || !isGone({ member, now }, id, heardAt)) return false;
     giveUp(id);
     return true;
   }
@@ -71,7 +75,7 @@ export function lostFinder({ self, link, member, now, log }: ThisNode, { home, h
 
   function lookAt(job: HomeJob): void {
     const { node, heardAt, asked } = job;
-    if (isGone(node, heardAt)) lose(job, `node ${node}, where it ran, is down`);
+    if (isLost(node, heardAt)) lose(job, `node ${node}, where it ran, is down`);
     else if (now() - heardAt >= silenceLeast && (asked === undefined || now() - asked.at >= askPause))
       askFor(job).catch((error: unknown) => log('debug', 'job.unasked', { node, name: holdsCall.name, reason: sentence(error) }));
   }
@@ -84,7 +88,7 @@ export function lostFinder({ self, link, member, now, log }: ThisNode, { home, h
     for (const job of home.table.jobs.values()) lookAt(job);
     for (const hosted of hosting.attached()) {
       const { id, home: at } = hosted.job.spec;
-      if (!isGone(at, hosted.heardAt)) continue;
+      if (!isLost(at, hosted.heardAt)) continue;
       log('warn', 'job.orphaned', { job: id, home: at });
       // A job that waits in the kernel for its home's files does not delay the end of the others.
       hosting.discard(hosted).catch((error: unknown) => log('warn', 'job.unended', { home: at, reason: sentence(error) }));

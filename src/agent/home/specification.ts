@@ -1,13 +1,14 @@
 // Describes a new job, from what the kernel says of its mosrun process, proc(5), and what its node adds.
-import { readFileSync } from 'node:fs';
+
 import { portableTunables } from '../../cluster/instructions.ts';
 import type { JobId } from '../../cluster/job-id.ts';
+import { bootId } from '../locks/service.ts';
 import type { JobSpec } from '../messages/job-spec.ts';
 import type { Caller } from './caller.ts';
 
 /** Returns digits of this boot's id, random(4): a process of the next boot may have the same pid and the same start, and checkpoints are kept for longer. */
 function bootDigits(): string {
-  return String(Number.parseInt(readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').slice(0, 8), 16) % 1e6).padStart(6, '0');
+  return String(Number.parseInt(bootId().slice(0, 8), 16) % 1e6).padStart(6, '0');
 }
 
 /** Returns the id of the job for which this process is the deputy. */

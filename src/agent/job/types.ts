@@ -41,6 +41,8 @@ export interface RunningJob {
   /** Lets all other programs of the node go first, or ends that. */
   giveWay(isOn: boolean): void;
   obstacles(): Promise<readonly Obstacle[]>;
+  /** Returns true if the job holds locks that only an agent can free. Absent: it never does. */
+  hasKeptLocks?(): Promise<boolean>;
   /** Returns false while a round of pre-copy would fail, or disturb the job. Absent: it never would. */
   mayBeCopied?(): boolean;
   /**
@@ -83,6 +85,8 @@ export interface LargeImage {
 
 /** A job that stands still here while another node gets it ready. Either `thaw` or `discard` is called, once. */
 export interface FrozenJob {
+  /** True if the job holds locks that other programs have to see. */
+  readonly hasLocks?: boolean;
   /** The images that are too large for an agent's memory, such as that of /dev/shm. Default: none. */
   readonly large?: readonly LargeImage[];
   /** The images without the pages, and what restore needs to know. Only `ArrivingJob.restore` reads them. Some 100 kB. */
@@ -119,8 +123,8 @@ export interface JobEngine {
   giveWay?(isOn: boolean): void;
 }
 
-/** Returns the path of the files of `home` on this node, to be a job's root: `/` for this node itself. Mounts them if necessary. */
-export type RootOf = (home: number) => Promise<string>;
+/** Returns the path of the files of `home` on this node, to be a job's root: `/` for this node itself. Mounts them if necessary. With `heir`, they are mounted under that address for one job alone, also at home. */
+export type RootOf = (home: number, heir?: string) => Promise<string>;
 
 /** The streams of a job between the node where it runs and its home. */
 export interface Attached {

@@ -1,4 +1,5 @@
 // Runs local-files.ts in a thread, so that a disk that does not answer blocks the thread and not the agent.
+import { deserialize, serialize } from 'node:v8';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import type { Ipv4 } from '../../base/addresses.ts';
 import { FarmError, sentence } from '../../base/errors.ts';
@@ -15,7 +16,11 @@ const restartPause = 1000;
 /** Time without a call after which the thread ends, in milliseconds. It starts with the first call: most nodes' files are never asked for. */
 const idleTime = 300_000;
 
-type Question = { readonly number: number; readonly from: Ipv4; readonly message: Uint8Array } | { readonly number: number; readonly away: boolean };
+type Question = { readonly number: number } & (
+  | { readonly from: Ipv4; readonly message: Uint8Array }
+  | { readonly away: boolean }
+  | { readonly handle: Uint8Array }
+);
 type Answer =
   | { readonly number: number; readonly reply: Uint8Array }
   | { readonly number: number; readonly failed: string }
@@ -39,17 +44,18 @@ export function serveFilesThread(): void {
     const copy = Uint8Array.prototype.slice.call(bytes);
     port.postMessage({ number, reply: copy } satisfies Answer, [copy.buffer]);
   };
+  const answer = async (question: Question): Promise<Buffer> => {
+    if ('away' in question) return files.root(question.away);
+    if ('handle' in question) return serialize(await files.locate(Buffer.from(question.handle)));
+    return files.answer(question.from, Buffer.from(question.message.buffer, question.message.byteOffset, question.message.length));
+  };
   port.on('message', (question: Question | 'close') => {
     if (question === 'close') {
       void files.close().then(() => port.close());
       return;
     }
     const { number } = question;
-    const asked =
-      'away' in question
-        ? files.root(question.away)
-        : files.answer(question.from, Buffer.from(question.message.buffer, question.message.byteOffset, question.message.length));
-    asked.then(
+    answer(question).then(
       (bytes) => reply(number, bytes),
       (error: unknown) => port.postMessage({ number, failed: sentence(error) } satisfies Answer),
     );
@@ -100,6 +106,7 @@ export function startFilesThread(program: string | URL, options: LocalFilesOptio
   return {
     answer: (from, message) => ask((asked) => ({ number: asked, from, message })),
     root: (away) => ask((asked) => ({ number: asked, away })),
+    locate: async (handle) => deserialize(await ask((asked) => ({ number: asked, handle }))),
     async close() {
       closed = true;
       clearTimeout(timer);

@@ -6,11 +6,12 @@ import { FarmError, sentence, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { openAccess } from '../../nfs/access.ts';
 import type { ExportView, NfsExports } from '../../nfs/exports.ts';
+import type { HandleFields } from '../../nfs/handles.ts';
 import type { DiskTree } from '../../tree/disk/disk-tree.ts';
 import { type Identity, identityOf } from '../../tree/disk/object.ts';
 import { openDiskTree } from '../../tree/disk/open-disk-tree.ts';
 import { LiveTree } from '../../tree/live-tree.ts';
-import type { Name, Tree } from '../../tree/tree.ts';
+import { type Name, type Tree, TreeError } from '../../tree/tree.ts';
 import type { LocalFilesOptions } from './local-files.ts';
 import { mfsJoined, mountsMax, ownerNumber, ownerOf, topMount } from './owners.ts';
 import { parseMounts, type ShownMount, shownMounts } from './shown-mounts.ts';
@@ -18,6 +19,15 @@ import { parseMounts, type ShownMount, shownMounts } from './shown-mounts.ts';
 interface LocalExportsOptions extends LocalFilesOptions {
   readonly clock: Clock;
   readonly log: Log;
+}
+
+/** A file of this node, for a process that opens it. */
+export interface Located {
+  /** One character a byte. */
+  readonly path: string;
+  /** `DEVICE:INODE` */
+  readonly identity: string;
+  readonly hasOneKindOfLock: boolean;
 }
 
 /** A mount of this node, as other nodes see it. */
@@ -66,6 +76,19 @@ export class LocalExports implements NfsExports {
     const view = area === undefined ? undefined : this.viewOf(area, away);
     if (view === undefined) throw new FarmError('mfs.root', `${this.options.top} cannot be served`, 'farm-agent says why in its log');
     return view;
+  }
+
+  /** Returns undefined if the file is gone. */
+  locate({ owner, generation, object }: HandleFields): Located | undefined {
+    const area = this.view(owner, generation) && this.area(ownerOf(owner).mount);
+    if (area?.disk === undefined) return undefined;
+    try {
+      const { path, device, inode } = area.disk.pathOf(object);
+      return { path, identity: `${device}:${inode}`, hasOneKindOfLock: area.shown.hasOneKindOfLock };
+    } catch (error) {
+      if (error instanceof TreeError && error.code === 'STALE') return undefined;
+      throw error;
+    }
   }
 
   async close(): Promise<void> {

@@ -11,7 +11,7 @@ import { writeFileAttributes } from '../../nfs/v3/attributes.ts';
 import { type AnswerContext, answer, encodeAnswer, type Program } from '../../rpc/program.ts';
 import { ReplyCache } from '../../rpc/reply-cache.ts';
 import { rpcFault } from '../../rpc/server.ts';
-import { LocalExports } from './local-exports.ts';
+import { LocalExports, type Located } from './local-exports.ts';
 
 export interface LocalFilesOptions {
   /** openMosix id of this node. */
@@ -29,6 +29,8 @@ export interface LocalFiles {
   answer(from: Ipv4, message: Buffer): Promise<Buffer>;
   /** Returns the file handle of the topmost directory, followed by its attributes (fattr3). Throws the `FarmError`s of `openDiskTree`. */
   root(away: boolean): Promise<Buffer>;
+  /** Finds the file that has a handle; undefined if it is gone. */
+  locate(handle: Buffer): Promise<Located | undefined>;
   close(): Promise<void>;
 }
 
@@ -73,6 +75,10 @@ export function openLocalFiles(options: LocalFilesOptions, log: Log): LocalFiles
       writer.put(handles.encode({ owner, generation, object: root }));
       writeFileAttributes(writer, { fsid: { owner, generation, joined }, attributes: tree.attributes(root) });
       return writer.bytes();
+    },
+    async locate(handle) {
+      const fields = handles.decode(handle);
+      return fields && files.locate(fields);
     },
     close: () => files.close(),
   };

@@ -15,8 +15,12 @@ export async function mountLoopback(at: string, port: number, path: string, opti
     const args = ['-i', '-t', 'nfs', '-o', `${options},port=${port},mountport=${port}`, `127.0.0.1:${path}`, at];
     await run('mount', args, { signal: AbortSignal.timeout(commandTimeout) });
   } catch (error) {
-    throw new FarmError('hpc.mount', `${at} cannot be mounted: ${sentence(error)}`, 'it needs root and a kernel with an NFS client: modprobe nfsv3', error);
+    throw mountError(at, error);
   }
+}
+
+export function mountError(at: string, error: unknown): FarmError {
+  return new FarmError('hpc.mount', `${at} cannot be mounted: ${sentence(error)}`, 'it needs root and a kernel with an NFS client: modprobe nfsv3', error);
 }
 
 /** Unmounts lazily (-l), so that a shell with its working directory there is no obstacle. -c avoids a look at the path, which waits if its server is dead. */

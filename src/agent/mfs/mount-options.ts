@@ -1,7 +1,8 @@
 // Options with which a node mounts /hpc, /mfs and the roots of jobs from its own agent: nfs(5).
 // Reasons: docs/decisions/mfs.md.
 
-const common = 'vers=3,proto=tcp,mountproto=tcp,nolock,nodev,addr=127.0.0.1';
+const protocols = 'vers=3,proto=tcp,mountproto=tcp';
+const common = `${protocols},nolock,nodev,addr=127.0.0.1`;
 
 /** Size of one READ or WRITE: a machine with 512 MB can have several in memory at once, on both ends. */
 const transferSizes = 'rsize=131072,wsize=131072';
@@ -31,4 +32,4 @@ export function mfsOptions(seconds: number): string {
  * Options for the roots of jobs. Contents are cached, names and attributes for some seconds; open(2) asks again (close-to-open consistency). A job notices
  * a restart of the agent only if the agent is away for more than three minutes.
  */
-export const rootOptions = `${common},${transferSizes},acregmin=1,acregmax=10,acdirmin=1,acdirmax=5,soft,timeo=600,retrans=2`;
+export const rootOptions = `${protocols},${transferSizes},acregmin=1,acregmax=10,acdirmin=1,acdirmax=5,soft,timeo=600,retrans=2`;

@@ -2,7 +2,7 @@
 // Calls about the directory /mfs itself are answered by this node.
 import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import { FarmError } from '../../base/errors.ts';
-import { handleBytes } from '../../nfs/handles.ts';
+import { handleBytes, ownerIn } from '../../nfs/handles.ts';
 import { claimedOwner, mountedPath, nfsProgram } from '../../nfs/routing.ts';
 import { type Failure, statusNumbers } from '../../nfs/status.ts';
 import { readLink, readNameAt, readRename } from '../../nfs/v3/arguments.ts';
@@ -60,7 +60,7 @@ const success = (xid: number, body: Body): Reply => ({ kind: 'success', xid, bod
 function isAcross({ procedure }: Call, args: ByteReader, node: number): boolean {
   if (procedure !== procedures.rename && procedure !== procedures.link) return false;
   const second = procedure === procedures.rename ? readRename(args).to.directory : readLink(args).link.directory;
-  return second.length === handleBytes && ownerOf(second.readUInt32BE(4)).node !== node;
+  return second.length === handleBytes && ownerOf(ownerIn(second)).node !== node;
 }
 
 /** Status of a call that its node did not answer. After JUKEBOX, the kernel asks again some seconds later, and the program notices nothing. */

@@ -13,7 +13,7 @@ import { statusNumbers } from '../../nfs/status.ts';
 import { writePostAttributes } from '../../nfs/v3/attributes.ts';
 import { defaultLimits } from '../../rpc/limits.ts';
 import { decodeCall, encodeReply } from '../../rpc/message.ts';
-import { startRpcServer } from '../../rpc/server.ts';
+import { type RpcServerOptions, startRpcServer } from '../../rpc/server.ts';
 import { LiveTree } from '../../tree/live-tree.ts';
 import type { Link } from '../link/link.ts';
 import { type FilesHeader, filesPurpose, readFilesHeader } from '../messages/files.ts';
@@ -81,6 +81,9 @@ interface MfsOptions {
 
 export interface MfsService extends Service {
   readonly port: number;
+  /** The parts of the NFS server, for the kernel's calls that arrive on another socket. */
+  readonly nfs: Pick<RpcServerOptions, 'programs' | 'passOn' | 'limits'>;
+  readonly locate: LocalFiles['locate'];
 }
 
 /** Serves this node's files to the others and theirs to this node. Throws `FarmError` `port.taken` and what else binding throws. */
@@ -103,13 +106,8 @@ export async function startMfs(options: MfsOptions): Promise<MfsService> {
     view: (owner, generation, client) => (owner === topOwner && generation === layout && client === loopback ? served : undefined),
     paths: () => [exportPath],
   };
-  const nfs = await startRpcServer({
-    name: 'mfs',
-    address: loopback,
-    port: options.port ?? defaultMfsPort,
-    transports: ['tcp'],
+  const parts: MfsService['nfs'] = {
     programs: version3(nfsPrograms({ exports, key: handleKey, log })),
-    privileged: options.privileged ?? true,
     passOn: relayingTo({
       forward: (node, away, message) => (node === self ? files.answer(loopback, message) : others.ask(node, away, message)),
       root: (node, away) => (node === self ? files.root(away) : others.root(node, away)),
@@ -118,8 +116,9 @@ export async function startMfs(options: MfsOptions): Promise<MfsService> {
         writePostAttributes(writer, { fsid: { owner: topOwner, generation: layout, joined: mfsJoined }, attributes: tree.attributes(tree.root) }),
     }),
     limits,
-    log,
-  }).catch(async (error: unknown) => {
+  };
+  const { port = defaultMfsPort, privileged = true } = options;
+  const nfs = await startRpcServer({ ...parts, name: 'mfs', address: loopback, port, transports: ['tcp'], privileged, log }).catch(async (error: unknown) => {
     await files.close();
     throw error;
   });
@@ -138,6 +137,8 @@ export async function startMfs(options: MfsOptions): Promise<MfsService> {
   };
   return {
     ...nfs,
+    nfs: parts,
+    locate: files.locate,
     close() {
       closing ??= close();
       return closing;

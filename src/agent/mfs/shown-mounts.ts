@@ -23,6 +23,8 @@ export interface ShownMount {
   readonly content: 'files' | 'nothing';
   /** The file system never uses an inode number again, so objects need no time of birth to be told apart. */
   readonly unborn: boolean;
+  /** Locks are taken at an NFS server, for which flock(2) and fcntl(2) are the same. */
+  readonly hasOneKindOfLock: boolean;
   /** Changes when something else is mounted there. */
   readonly stamp: string;
 }
@@ -85,11 +87,11 @@ export function shownMounts(mounts: readonly Mount[], top: string): readonly Sho
     .filter(({ at }) => at === top || isBelow(top, at))
     .reduce<Mount | undefined>((best, next) => (best === undefined || next.at.length > best.at.length ? next : best), undefined);
   if (holder === undefined) return [];
-  const shown: ShownMount[] = [{ at: top, parent: undefined, content: 'files', unborn: unborn.includes(holder.type), stamp: stampOf(holder) }];
+  const shown: ShownMount[] = [{ at: top, parent: undefined, content: 'files', ...traitsOf(holder) }];
   for (const mount of seen.filter(({ at }) => isBelow(at, top)).sort((a, b) => (a.at < b.at ? -1 : 1))) {
     const parent = shown.reduce((best, { at }, index) => (isBelow(mount.at, at) && at.length >= (shown[best]?.at.length ?? 0) ? index : best), 0);
     if (shown[parent]?.content !== 'files') continue;
-    shown.push({ at: mount.at, parent, content: isForFiles(mount) ? 'files' : 'nothing', unborn: unborn.includes(mount.type), stamp: stampOf(mount) });
+    shown.push({ at: mount.at, parent, content: isForFiles(mount) ? 'files' : 'nothing', ...traitsOf(mount) });
   }
   return shown;
 }
@@ -98,6 +100,7 @@ function addressOf({ options }: Mount): string | undefined {
   return /(?:^|,)addr=([^,]+)/.exec(options)?.[1];
 }
 
-function stampOf({ id, device, root, type }: Mount): string {
-  return `${id} ${device} ${type} ${root}`;
+function traitsOf({ id, device, root, type, options }: Mount): Pick<ShownMount, 'unborn' | 'hasOneKindOfLock' | 'stamp'> {
+  const hasOneKindOfLock = type === 'nfs' && options.split(',').includes('local_lock=none') && !options.split(',').includes('nolock');
+  return { unborn: unborn.includes(type), hasOneKindOfLock, stamp: `${id} ${device} ${type} ${root}` };
 }

@@ -9,6 +9,8 @@ import { anotherRound } from '../../cluster/balancing/precopy.ts';
 import { type Hosted, hasOutgrownOffer, luggageOf } from '../job/hosted.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import type { FrozenJob, Round, TakePages } from '../job/types.ts';
+import { ask } from '../link/link.ts';
+import { bootCall } from '../messages/locks.ts';
 import { type ImagesHead, type MoveHeader, movePurpose, type PagesHeader, pagesPurpose, readProgress } from '../messages/moves.ts';
 import { type Reader, readerOf, write } from './lines.ts';
 import type { Carried } from './page-frames.ts';
@@ -136,6 +138,7 @@ export function depart({ link, now }: ThisNode, hosted: Hosted, options: Departu
     );
     passed('dump');
     if (await hasOutgrownOffer(hosted)) throw new FarmError('job.immovable', 'it has just started a program, which may use all instructions of this processor');
+    if (frozen.hasLocks === true) await ask(link, to, bootCall, {}); // an older agent refuses; it would run the job without its locks
     await fault('detach', id);
     goOn();
     detached = true;

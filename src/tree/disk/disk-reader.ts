@@ -89,6 +89,14 @@ export class DiskReader {
     return this.numbers.get(id).identity;
   }
 
+  /** Returns the path of a file, one character a byte, and the numbers by which whoever opens that path can tell that it is still this file. */
+  pathOf(id: ObjectId): { readonly path: string; readonly device: bigint; readonly inode: bigint } {
+    return this.operation(() => {
+      const { directory, place, stat } = this.find(this.numbers.get(id));
+      return { path: `${readlinkSync(at(directory), 'latin1')}/${place.name}`, device: stat.dev, inode: stat.ino };
+    });
+  }
+
   private isMounted(directory: ObjectId, name: Name): boolean {
     return this.mounted?.(this.numbers.get(directory).identity, name) === true;
   }

@@ -49,7 +49,7 @@ describe('the channels of a program', () => {
     more = {},
   ): Surveyed => {
     const type = link.startsWith('pipe:') ? 'pipe' : link.startsWith('/dev/') ? 'other' : 'file';
-    const one = { pid: program, fd, link, flags, mount: 31, inode: '255', isLocked: false };
+    const one = { pid: program, fd, link, flags, mount: 31, inode: '255', locks: [] };
     const theirs = others.map(([pid, their, isShared = true]) => ({ ...one, pid, flags: their, isShared }));
     return { ...one, type, device: 'tty[440:6]', description: link, others: theirs, ...more };
   };

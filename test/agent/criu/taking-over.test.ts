@@ -18,7 +18,14 @@ let events: unknown[];
 beforeEach(async () => {
   events = [];
   top = mkdtempSync(join(tmpdir(), 'farm-adoption-'));
-  places = { jobs: join(top, 'jobs'), cgroups: join(top, 'cgroups'), devices: '/dev', rootOf: () => Promise.resolve('/'), isOwn: () => false };
+  places = {
+    jobs: join(top, 'jobs'),
+    cgroups: join(top, 'cgroups'),
+    devices: '/dev',
+    rootOf: () => Promise.resolve('/'),
+    passLocks: async () => {},
+    isOwn: () => false,
+  };
   directory = join(places.jobs, id);
   for (const path of [directory, join(places.cgroups, id), join(places.cgroups, 'holders')]) mkdirSync(path, { recursive: true });
   holder = spawn('sh', ['-c', 'echo; read -r line'], { env: { ...process.env, FARM_JOB: directory } });

@@ -1,0 +1,188 @@
+// The locks that a home keeps for its jobs, on real files, as flock(1) and fcntl(2) of other programs see them.
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { chmodSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type Asked, wholeFile } from '../../src/agent/locks/holders.ts';
+import { type KeptLocks, keepLocks } from '../../src/agent/locks/kept-locks.ts';
+import { hasNetwork, openSockets, ownAddress, rootAddressIn } from '../../src/agent/locks/private-network.ts';
+import { serveLocks } from '../../src/agent/locks/service.ts';
+import { run } from '../../src/base/processes.ts';
+import { FileHandles, fileNumberIn } from '../../src/nfs/handles.ts';
+
+const handle = new FileHandles(Buffer.from('key')).encode({ owner: 1, generation: 1, object: 7 });
+const [root, heir] = ['127.128.0.1', '127.200.0.7'];
+let directory: string;
+let file: string;
+let identity: string;
+let locks: KeptLocks;
+let events: string[];
+
+const start = (): KeptLocks =>
+  keepLocks({
+    ...{ directory, cgroup: directory, log: (_level, event) => events.push(event) },
+    locate: async () => ({ path: Buffer.from(file).toString('latin1'), identity, hasOneKindOfLock: false }),
+  });
+const asked = (changes: Partial<Asked>): Asked => ({
+  ...{ node: 2, boot: 'first', root, svid: 0, handle: handle.toString('hex'), act: 'lock', exclusive: true },
+  ...{ ...wholeFile, ...changes },
+});
+const act = async (changes: Partial<Asked> = {}) => (await locks.act(asked(changes))).outcome;
+
+/** Lines of Perl by which another program locks the file, without waiting. */
+const flocks = (how: 1 | 2 = 2) => `flock L, ${how} | 4`;
+const ranges = (byte: number) => `fcntl L, 6, $lock = pack "s x6 q q x8", 1, ${byte}, 1`;
+const perl = (line: string) => ['-e', `open L, "+<", shift or die; ${line} or exit 75; syswrite STDOUT, "\\n"; <STDIN>`, file];
+const isFree = (line: string): boolean => spawnSync('perl', perl(line)).status === 0;
+
+async function holder(line: string): Promise<{ readonly pid: number; readonly end: () => Promise<unknown> }> {
+  const child = spawn('perl', perl(line));
+  await once(child.stdout, 'data');
+  return { pid: child.pid ?? 0, end: () => child.stdin.end() && once(child, 'exit') };
+}
+
+const keeperPid = (): number => Number(execFileSync('ss', ['-xlpH', 'src', join(directory, 'keeper')], { encoding: 'utf8' }).match(/pid=(\d+)/)?.[1] ?? 0);
+
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'farm-locks-'));
+  file = join(directory, 'a file\nfür locks');
+  writeFileSync(file, '#!/bin/sh\n');
+  const { dev, ino } = statSync(file, { bigint: true });
+  [identity, events] = [`${dev}:${ino}`, []];
+  locks = start();
+});
+afterEach(async () => {
+  await locks.free(() => true);
+  expect([isFree(flocks()), isFree(ranges(0))]).toEqual([true, true]);
+  locks.close();
+  await expect.poll(keeperPid).toBe(0);
+  rmSync(directory, { recursive: true });
+});
+
+test('a lock of the whole file keeps out both flock and fcntl, until the last holder has let go', async () => {
+  expect([await act({ exclusive: false }), await act({ exclusive: false, node: 3 }), await act()]).toEqual(['granted', 'granted', 'denied']);
+  await act({ act: 'unlock' });
+  expect([isFree(flocks(1)), isFree(flocks()), isFree(ranges(5))]).toEqual([true, false, false]);
+  expect([await act({ node: 3 }), isFree(flocks(1))]).toEqual(['granted', false]);
+  await act({ act: 'unlock', node: 3 });
+  expect([isFree(flocks()), isFree(ranges(5))]).toEqual([true, true]);
+});
+
+test.each([
+  ['flock', flocks(1), ranges(5)],
+  ['fcntl', ranges(5), flocks(1)],
+])('a lock that a program at home refuses by %s leaves nothing behind', async (_, taken, other) => {
+  await act({ node: 3, start: 0n, end: 0n, exclusive: false });
+  const program = await holder(taken);
+  expect([await act({ node: 3 }), isFree(other), isFree(ranges(0))]).toEqual(['denied', true, false]);
+  await program.end();
+  expect(await act({ node: 3 })).toBe('granted');
+});
+
+test('a test names the lock that is in the way, of a program at home or of a job', async () => {
+  const program = await holder(ranges(5));
+  await act({ node: 3, start: 8n, end: 9n, exclusive: false });
+  expect(await locks.act(asked({ act: 'test', end: 6n }))).toEqual({ outcome: 'denied', conflict: { start: 5n, end: 5n, exclusive: true } });
+  expect(await locks.act(asked({ act: 'test', start: 6n }))).toEqual({ outcome: 'denied', conflict: { start: 8n, end: 9n, exclusive: false } });
+  expect([await act({ act: 'test', start: 6n, exclusive: false }), isFree(ranges(6))]).toEqual(['granted', true]);
+  await program.end();
+});
+
+test('the heir of a job gets its lock, nobody else does, and the lock stays whichever copy ends', async () => {
+  for (const [ending, staying] of [
+    [{}, { node: 3, root: heir }],
+    [{ node: 3, root: heir }, {}],
+  ]) {
+    await act();
+    expect(await act({ node: 3, root: heir })).toBe('denied');
+    await locks.pass(2, { heir, kept: [{ root, file: fileNumberIn(handle), start: 0n }], own: [] });
+    expect([await act({ node: 3 }), await act({ node: 3, root: heir })]).toEqual(['denied', 'granted']);
+    await act({ ...ending, act: 'unlock' });
+    expect([isFree(flocks(1)), isFree(ranges(0))]).toEqual([false, false]);
+    await act({ ...staying, act: 'unlock' });
+  }
+});
+
+test('the heir of a job at home gets its flock, but none that the job does not have', async () => {
+  const [job, idle] = [await holder(flocks()), await holder('1')];
+  await locks.pass(1, { heir, kept: [], own: [{ pid: idle.pid, fd: 3 }] });
+  expect(await act({ root: heir })).toBe('denied');
+  await locks.pass(1, { heir, kept: [], own: [{ pid: job.pid, fd: 3 }] });
+  expect([await act(), await act({ root: heir })]).toEqual(['denied', 'granted']);
+  await Promise.all([job.end(), idle.end()]);
+  expect(isFree(flocks(1))).toBe(false);
+  expect([await act({ root: heir, exclusive: false }), isFree(flocks(1)), isFree(flocks())]).toEqual(['granted', true, false]);
+});
+
+test('a script that is locked can still be run', async () => {
+  chmodSync(file, 0o755);
+  expect([await act(), spawnSync(file).status, isFree(flocks(1)), isFree(ranges(0))]).toEqual(['granted', 0, false, false]);
+});
+
+test('a file of data is locked against readers, even if its mode lets it be run', async () => {
+  writeFileSync(file, 'data');
+  chmodSync(file, 0o755);
+  expect([await act(), isFree('fcntl L, 6, $lock = pack "x32"'), await act({ end: 9n })]).toEqual(['granted', false, 'granted']);
+});
+
+test('a link or another file in the place of the file is not opened', async () => {
+  renameSync(file, join(directory, 'moved'));
+  symlinkSync('moved', file);
+  expect(await act()).toBe('stale');
+  rmSync(file);
+  writeFileSync(file, '');
+  expect(await act()).toBe('stale');
+});
+
+test('the next agent has all locks, and frees those that the last one has not written down', async () => {
+  const list = join(directory, 'locks.json');
+  await act({ act: 'test' });
+  const empty = readFileSync(list);
+  await act();
+  locks.close();
+  locks = start();
+  expect([await act({ node: 3 }), isFree(flocks())]).toEqual(['denied', false]);
+  locks.close();
+  writeFileSync(list, empty);
+  locks = start();
+  expect([await act({ node: 3 }), events]).toEqual(['granted', []]);
+});
+
+test('the loss of the keeper is logged, and locks can be taken again', async () => {
+  await act();
+  process.kill(keeperPid(), 'SIGKILL');
+  await expect.poll(() => act({ node: 3 })).toBe('granted');
+  expect(events).toEqual(['locks.lost']);
+});
+
+test('locks are freed when their node has booted anew or is given up, and not while it is only silent', async () => {
+  const timers: (() => void)[] = [];
+  const call = async (node: number) => (node >= 4 ? Promise.reject(new Error('the link is down')) : { boot: node === 2 ? 'first' : 'second' });
+  const link = { self: 1, call, answer: () => {}, serve: () => {}, open: () => Promise.reject(new Error('no streams')) };
+  for (const node of [2, 3, 4, 5]) await act({ node, exclusive: false });
+  serveLocks({ self: 1, link, now: () => 0, after: (_, run) => timers.push(run), log: () => {} }, { locks, boot: 'home', isGone: (node) => node === 5 });
+  timers.shift()?.();
+  await expect.poll(() => locks.holders().map(({ node }) => node)).toEqual([2, 4]);
+});
+
+test('the network of the roots leads each address to the agent, as the address of its caller, and outlives the agent', async () => {
+  const network = join(directory, 'network');
+  for (const wasMade of [false, true]) {
+    expect(hasNetwork(network)).toBe(wasMade);
+    const [address, callers] = [ownAddress(), new Set<string | undefined>()];
+    const { listener, datagrams } = await openSockets(network, (socket) => callers.add(socket.remoteAddress) && socket.destroy());
+    execFileSync('nsenter', [`--net=${network}`, 'bash', '-c', `: > /dev/tcp/${address}/111`]);
+    await expect.poll(() => [...callers]).toEqual([address]);
+    expect(rootAddressIn(`vers=3,mountaddr=127.0.0.1,addr=${address}`)).toBe(address);
+    for (const each of [listener, datagrams]) each.close();
+  }
+  // A caller that tries all the time, as the kernel does while no agent runs, is served from the first moment on.
+  const eager = 'use Socket; do { socket S, 2, 1, 0 } until connect S, pack_sockaddr_in(111, inet_aton "127.128.0.1"); print <S>';
+  const heard = run('nsenter', [`--net=${network}`, 'perl', '-e', eager], { signal: AbortSignal.timeout(30_000) });
+  const { listener, datagrams } = await openSockets(network, (socket) => socket.end('served'));
+  expect(String(await heard)).toBe('served');
+  for (const each of [listener, datagrams]) each.close();
+  execFileSync('umount', [network]);
+});
