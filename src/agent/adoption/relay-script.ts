@@ -174,6 +174,8 @@ sub reap {
 # Input that others share is asked for only while the program waits for it, and only as much: the rest belongs to whoever reads next.
 sub ask_for_input {
   my @empty = grep { $channels{$_}{kind} =~ /[ra]/ && $channels{$_}{bytes} eq "" } keys %channels;
+  # A process that was woken a moment ago still seems to wait. So the bytes that it has not read yet are counted first: FIONREAD of pipe(7).
+  my %unread = map { $_ => !$channels{$_}{terminal} && unpack("i", control($channels{$_}{fd}, 0x541B, "\0" x 4) // "") } @empty;
   my %awaited = (grep { $channels{$_}{kind} eq "r" } @empty) ? awaited() : ();
   my $is_due = time != $repeated && $news->{bytes} eq "";
   $repeated = time if $is_due;
@@ -181,6 +183,7 @@ sub ask_for_input {
     my $channel = $channels{$which};
     my $link = $channel->{terminal} ? $terminal_name : readlink "/proc/self/fd/$channel->{fd}";
     my $wish = $channel->{kind} eq "a" ? "65536 read" : $awaited{$link} // 0;
+    $wish = 0 if $channel->{kind} eq "r" && $unread{$which} && $wish =~ /read/;
     send_frame($news, "want", $which, $channel->{had}, $wish) if $wish ne $channel->{asked} || $wish && $is_due && $repeated % 5 == 0;
     $channel->{asked} = $wish;
   }
