@@ -123,20 +123,25 @@ describe('pages on the wire', () => {
 describe('deflating', () => {
   const trial = notWeighed.length;
   /** Returns the part of `total` bytes that is deflated, if they shrink to `part`. Rates are in bytes a millisecond. */
-  const went = (total: number, { part, deflate, network }: { part: number; deflate: number; network: number }) => {
+  const went = (total: number, { part, deflate, network, buffers = 0 }: { part: number; deflate: number; network: number; buffers?: number }) => {
     const bytes = { deflated: 0, plain: 0 };
     let weighing = notWeighed;
     for (let done = 0; done < total; done += weighing.length) {
       const { way, length } = weighing;
       bytes[way] += length;
       const sent = way === 'plain' ? length : length * part;
-      weighing = weighed(weighing, { plain: length, sent, spent: Math.max(sent / network, way === 'plain' ? 0 : length / deflate) });
+      weighing = weighed(weighing, {
+        plain: length,
+        sent,
+        spent: Math.max((sent - (done === 0 ? buffers : 0)) / network, way === 'plain' ? 0 : length / deflate),
+      });
     }
     return bytes.deflated / (bytes.deflated + bytes.plain);
   };
 
   test.each([
     ['text over Fast Ethernet is deflated', { part: 0.25, deflate: 60_000, network: 12_000 }, [0.8, 1]],
+    ['hex digits are deflated, although the first bytes vanish in buffers', { part: 0.57, deflate: 60_000, network: 12_000, buffers: 2e6 }, [0.8, 1]],
     ['text over Gigabit Ethernet is not deflated', { part: 0.25, deflate: 60_000, network: 118_000 }, [0, 0]],
     ['text from a slow processor is not deflated', { part: 0.25, deflate: 4000, network: 12_000 }, [0, 0.1]],
     ['noise is not deflated', { part: 1, deflate: 60_000, network: 12_000 }, [0, 0.1]],
@@ -152,7 +157,7 @@ describe('deflating', () => {
       { plain: 100, sent: 100, spent: 10 },
       { plain: 100, sent: 20, spent: 2 },
     ];
-    const afterNoise = weighed(weighed(notWeighed, noise), noise);
+    const afterNoise = [noise, noise, noise].reduce(weighed, notWeighed);
     expect(afterNoise.way).toBe('plain');
     expect(afterNoise.length).toBeGreaterThan(trial);
     const again = weighed(afterNoise, noise);
