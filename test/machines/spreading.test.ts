@@ -86,12 +86,19 @@ test('an agent knows the kernel of its node, not that of the machine that has bu
   expect(told).toBe(real);
 });
 
+test('the memory of a large job goes ahead while the job runs on', async () => {
+  const job = `mosrun -L -h perl -e '$memory = "x" x 12e6; 1 until -e "/run/enough"'`;
+  const measured = `until grep -q '"memory":[0-9]\\{8\\}' /hpc/jobs/$P/info; do sleep 1; done 2> /dev/null`;
+  await n1(`rm -f /run/enough; ${job} & P=$!; ${measured}; migrate $P n2; touch /run/enough; wait $P`, 300);
+  expect(await n1('journalctl -u farm-agent -o cat | grep "^move.done job=1-$P-"')).toMatch(/ rounds=[1-5] /);
+});
+
 describe('file locks', () => locksHold(() => three));
 
 test('a node that is shut down first sends its guests away, and frees the locks of those that cannot go', async () => {
   const mapped = `ask 'range(TRY, WRITE, 0, 1) and syscall 9, 0, 4096, 1, 1, fileno L, 0'`;
   expect(await n1(`. /root/locks.sh; begin /tmp mosrun -L -j3; ${mapped}; go 2 2>&1`)).toMatch(/^yes\n.*holds a lock on .*cannot be handed over.*\n3$/s);
-  await n1('rm -f /run/enough; loop > /run/loop.1 & P=$!; sleep 2; migrate $P n3; echo 1 > /hpc/jobs/$P/lock', 300);
+  await n1('rm -f /run/enough; loop > /run/loop.1 7>&- 8<&- & P=$!; sleep 2; migrate $P n3; echo 1 > /hpc/jobs/$P/lock', 300);
   expect(await n1('cat /hpc/jobs/$P/where')).toBe('3');
   await three.on('n3', '(sleep 1; systemctl poweroff) &');
   await expect.poll(() => n1('sleep 1; cat /hpc/jobs/$P/where'), patiently).not.toBe('3');

@@ -2,19 +2,19 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
-/** Opens the file `lock`, and runs each line of its input as Perl. The arguments of `range` are the command of fcntl(2), the kind, the offset and the length. */
+/** Opens the file `lock` with O_RDWR and O_SYNC, and runs each line of its input as Perl. The arguments of `range` are the command of fcntl(2), the kind, the offset and the length. */
 const locker = /* perl */ String.raw`#!/usr/bin/perl
 $| = 1;
 use constant { TEST => 5, TRY => 6, WAIT => 7, READ => 0, WRITE => 1, FREE => 2 };
 sub range { my $lock = pack("s s x4 q q i x4", $_[1], 0, @_[2, 3], 0); fcntl(L, $_[0], $lock) ? join(" ", unpack("s x6 q q", $lock)) : 0 }
-open L, "+<", "lock" or die "lock: $!\n";
+sysopen L, "lock", 04010002 or die "lock: $!\n";
 while (<STDIN>) { my $result = eval; print /TEST/ ? $result : $result ? "yes" : "no", "\n" }
 `;
 
 /** `begin` starts a locker in a new directory below $1, and `ask` gives it a line. `whole` and `part` say whether a program at home would get a lock. */
 const functions = /* sh */ `begin() {
   cd "$(mktemp -d -p "$1")"; shift; : > lock; mkfifo /run/orders /run/answers
-  cat /run/orders | "$@" /root/locker | cat > /run/answers &
+  cat /run/orders | "$@" /root/locker | cat > /run/answers & LOCKER=$!
   exec 7> /run/orders 8< /run/answers; rm /run/orders /run/answers
   ask 1 > /dev/null; P=$(pgrep -P $$ 'mosrun|locker')
 }
@@ -25,7 +25,7 @@ whole() { flock -n lock echo free || echo held; }
 part() { echo "range(TRY, WRITE, $1, 1)" | /root/locker | sed 's/yes/free/; s/no/held/'; }
 rival() { flock lock sh -c 'echo >> lock' 7>&- & R=$!; }
 won() { [ -s lock ] && echo won || echo waits; }
-end() { exec 7>&- 8<&-; wait $P; }
+end() { exec 7>&- 8<&-; wait $LOCKER; }
 `;
 
 /** By path below the root of a node. */
