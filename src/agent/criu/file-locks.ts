@@ -53,8 +53,8 @@ export async function locksOfProcess(pid: number, files: readonly Pick<HeldLock,
     const isDropped = call === 'POSIX' && maps.includes(` ${path}\n`);
     // NFS locks only regular files at its server, and there flock(2) and fcntl(2) keep each other out.
     const isMixed = exclusive && found.some((other) => other.path === path && other.call !== call);
-    const isHomely = root === undefined && (isBoundAtHome(lock, path) || isMixed || !(await stat(`/proc/${pid}/fd/${fd}`)).isFile());
-    locks.push({ ...lock, root, isBound: isDropped || isHomely });
+    const staysHome = root === undefined && (isBoundAtHome(lock, path) || isMixed || !(await stat(`/proc/${pid}/fd/${fd}`)).isFile());
+    locks.push({ ...lock, root, isBound: isDropped || staysHome });
   }
   return locks;
 }

@@ -105,7 +105,7 @@ function ofFile(process: ProcessFacts, { path, isBound }: OpenFile, job: JobFact
   if (removed.length > 0) return removed;
   if (isBound === true) {
     const message = `${who(process)} holds a lock on ${path}, which cannot be handed over to another node`;
-    return [{ code: lockObstacle, message, remedy: 'it moves when it has let the lock go; or start it on another node: mosrun -b PROGRAM' }];
+    return [{ code: lockObstacle, message, remedy: 'it moves when it has let the lock go; take the lock outside of the job: flock FILE mosrun PROGRAM' }];
   }
   return [];
 }

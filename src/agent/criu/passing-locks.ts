@@ -8,7 +8,10 @@ import type { HeldLock } from './file-locks.ts';
 /** Tells a job's home that the job's next copy may take its locks. */
 export type PassLocks = (home: number, passing: Passing) => Promise<void>;
 
-/** Returns the address of the root on which the job has to be restored; undefined if any root will do. Throws `FarmError` `job.immovable`, and what `pass` throws. */
+/**
+ * Returns the address of the root on which the job has to be restored; undefined if any root will do. Throws `FarmError` `job.immovable`, and the errors of
+ * `pass`.
+ */
 export async function passLocks(locks: readonly HeldLock[], pass: (passing: Passing) => Promise<void>): Promise<string | undefined> {
   const bound = locks.find(({ isBound }) => isBound);
   if (bound !== undefined)

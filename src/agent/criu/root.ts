@@ -27,7 +27,10 @@ const bootLeast = 10_000;
 /** The operations of the kernel; tests have others. */
 export interface RootMounts {
   readonly has: (at: string) => Promise<boolean>;
-  /** Throws unless the home answers and knows the root that is mounted there. A home that was booted again does not know it. Also throws for a root without locks, which an older agent has mounted. */
+  /**
+   * Throws unless the home answers and knows the root that is mounted there. A home that was booted again does not know it. Also throws for a root without
+   * locks, which an older agent has mounted.
+   */
   readonly ask: (at: string) => Promise<unknown>;
   /** Mounts the root of `home`, in place of a root that may be mounted there. Throws FarmError `hpc.mount`. */
   readonly mount: (at: string, home: number, address: string) => Promise<void>;

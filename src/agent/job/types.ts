@@ -123,7 +123,10 @@ export interface JobEngine {
   giveWay?(isOn: boolean): void;
 }
 
-/** Returns the path of the files of `home` on this node, to be a job's root: `/` for this node itself. Mounts them if necessary. With `heir`, they are mounted under that address for one job alone, also at home. */
+/**
+ * Returns the path of the files of `home` on this node, to be a job's root: `/` for this node itself. Mounts them if necessary. With `heir`, they are mounted
+ * under that address for one job alone, also at home.
+ */
 export type RootOf = (home: number, heir?: string) => Promise<string>;
 
 /** The streams of a job between the node where it runs and its home. */

@@ -2,7 +2,10 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
-/** Opens the file `lock` with O_RDWR and O_SYNC, and runs each line of its input as Perl. The arguments of `range` are the command of fcntl(2), the kind, the offset and the length. */
+/**
+ * Opens the file `lock` with O_RDWR and O_SYNC, and runs each line of its input as Perl. The arguments of `range` are the command of fcntl(2), the kind, the
+ * offset and the length.
+ */
 const locker = /* perl */ String.raw`#!/usr/bin/perl
 $| = 1;
 use constant { TEST => 5, TRY => 6, WAIT => 7, READ => 0, WRITE => 1, FREE => 2 };
