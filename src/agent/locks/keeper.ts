@@ -3,22 +3,24 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { constants } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { FarmError, systemCode } from '../../base/errors.ts';
 
 /**
  * Takes orders as lines, and answers each with a line: `ok`, `busy`, `stale` or `failed`, and more words. Never waits for a lock. Ends when it has neither an
- * agent nor a file.
+ * agent nor a file. Arguments: the socket, the cgroup, and the value of O_NOFOLLOW, which differs between processors.
  *
  * A program or script that is locked as a whole is not opened for writing, for nobody could run it meanwhile. On such a file, and on one that may not be
  * written, an exclusive flock and a shared lock of fcntl stand for an exclusive lock of the whole file.
  */
 const keeperScript = /* perl */ String.raw`use Socket;
 my ($place, $cgroup) = @ARGV;
+my $no_link = $ARGV[2] + 0;
 $0 = "farm-locks";
 $SIG{PIPE} = "IGNORE";
-my ($read_write, $no_wait, $no_link, $path_only) = (2, 04000, ${process.arch === 'arm64' ? '0100000' : '0400000'}, 010000000);
+my ($read_write, $no_wait, $path_only) = (2, 04000, 010000000);
 my %flock_of = (shared => 1, exclusive => 2, none => 8);
 my %fcntl_of = (shared => 0, exclusive => 1, none => 2);
 my ($test, $set, $layout) = (36, 37, "s s x![l!] q q i x![l!]");
@@ -127,7 +129,11 @@ async function connected(place: string): Promise<Socket> {
 }
 
 async function startKeeper(place: string, cgroup: string): Promise<void> {
-  const child = spawn('perl', ['-e', keeperScript, '--', place, cgroup], { stdio: ['ignore', 'pipe', 'pipe'], detached: true, cwd: '/' });
+  const child = spawn('perl', ['-e', keeperScript, '--', place, cgroup, String(constants.O_NOFOLLOW)], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+    detached: true,
+    cwd: '/',
+  });
   const [said] = await Promise.race([once(child.stdout, 'data'), once(child.stderr, 'data'), once(child, 'close')]);
   child.stdout.destroy();
   child.stderr.destroy();

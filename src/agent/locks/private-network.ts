@@ -39,6 +39,7 @@ const patience = 30_000;
  * network is set up by rtnetlink(7), because an image need not have ip(8).
  */
 const socketsScript = /* perl */ String.raw`use Socket;
+my ($send, $port) = map { $_ + 0 } @ARGV;
 socket(my $kernel, 16, SOCK_RAW, 0) or die "netlink: $!\n";
 sub configure {
   my ($what, $type, $flags, $body) = @_;
@@ -56,12 +57,12 @@ sub hand_over {
   my $piece = pack("P L!", $text, length $text);
   my $rights = pack("L! i i i x![L!]", length pack("L! i3"), SOL_SOCKET, SCM_RIGHTS, fileno $socket);
   my $message = pack("L! L! P L! P L! L!", 0, 0, $piece, 1, $rights, length $rights, 0);
-  syscall(${sendCall}, 3, $message, 0) > 0 or die "sendmsg: $!\n";
+  syscall($send, 3, $message, 0) > 0 or die "sendmsg: $!\n";
   <$agent>;
 }
 socket(my $listener, AF_INET, SOCK_STREAM, 0) or die "socket: $!\n";
 setsockopt($listener, SOL_SOCKET, SO_REUSEADDR, 1);
-bind($listener, pack_sockaddr_in(${portmapPort}, INADDR_ANY)) && listen($listener, 128) or die "port ${portmapPort}: $!\n";
+bind($listener, pack_sockaddr_in($port, INADDR_ANY)) && listen($listener, 128) or die "port $port: $!\n";
 socket(my $datagrams, AF_INET, SOCK_DGRAM, 0) or die "socket: $!\n";
 bind($datagrams, pack_sockaddr_in(0, INADDR_ANY)) or die "bind: $!\n";
 hand_over($datagrams, '"type":"dgram.Socket","dgramType":"udp4"');
@@ -71,9 +72,9 @@ hand_over($listener, '"type":"net.Server"');`;
  * Mounts over its own root directory, without devices. From there the kernel's lock manager cannot reach /run/rpcbind.sock, where it would register in place
  * of the one that the shared paths need.
  */
-const mountScript = /* perl */ String.raw`my ($at, $source, $options, $top, $kind) = (@ARGV, "/", "nfs");
+const mountScript = /* perl */ String.raw`my ($mount, $at, $source, $options, $top, $kind) = (@ARGV, "/", "nfs");
 chroot $at or die "$at: $!\n";
-syscall(${mountCall}, $source, $top, $kind, 4, $options) == 0 or die "$!\n";`;
+syscall($mount + 0, $source, $top, $kind, 4, $options) == 0 or die "$!\n";`;
 
 export interface Sockets {
   /** Listens on port 111 of all addresses. */
@@ -90,7 +91,7 @@ export function hasNetwork(network: string): boolean {
 export async function openSockets(network: string, accept: (connection: Socket) => void): Promise<Sockets> {
   const isMade = hasNetwork(network);
   if (!isMade) writeFileSync(network, '');
-  const words = [`--net=${network}`, 'perl', '-e', socketsScript];
+  const words = [`--net=${network}`, 'perl', '-e', socketsScript, '--', String(sendCall), String(portmapPort)];
   const child = spawn(isMade ? 'nsenter' : 'unshare', words, { stdio: ['ignore', 'ignore', 'pipe', 'ipc'], timeout: patience });
   const handles: unknown[] = [];
   let said = '';
@@ -113,5 +114,7 @@ export async function openSockets(network: string, accept: (connection: Socket) 
 /** Mounts `path` of the agent, which has opened its sockets, at the directory `at`. Throws `FarmError` `program.failed`. */
 export async function mountIn(network: string, at: string, address: string, path: string, options: string): Promise<void> {
   const all = `${options},addr=${address},port=${portmapPort},mountport=${portmapPort}`;
-  await run('nsenter', [`--net=${network}`, 'perl', '-e', mountScript, '--', at, `${address}:${path}`, all], { signal: AbortSignal.timeout(patience) });
+  await run('nsenter', [`--net=${network}`, 'perl', '-e', mountScript, '--', String(mountCall), at, `${address}:${path}`, all], {
+    signal: AbortSignal.timeout(patience),
+  });
 }

@@ -16,19 +16,20 @@ while (<STDIN>) { my $result = eval; print /TEST/ ? $result : $result ? "yes" : 
 
 /** `begin` starts a locker in a new directory below $1, and `ask` gives it a line. `whole` and `part` say whether a program at home would get a lock. */
 const functions = /* sh */ `begin() {
-  cd "$(mktemp -d -p "$1")"; shift; : > lock; mkfifo /run/orders /run/answers
-  cat /run/orders | "$@" /root/locker | cat > /run/answers & LOCKER=$!
+  cd "$(mktemp -d -p "$1")" || return; shift; : > lock; mkfifo /run/orders /run/answers
+  cat < /run/orders | "$@" /root/locker | cat > /run/answers & LOCKER=$!
   exec 7> /run/orders 8< /run/answers; rm /run/orders /run/answers
   ask 1 > /dev/null; P=$(pgrep -P $$ 'mosrun|locker')
 }
 heard() { read -r answer <&8; echo "$answer"; }
 ask() { echo "$1" >&7; heard; }
-go() { migrate $P "$1"; cat /hpc/jobs/$P/where; }
+go() { migrate "$P" "$1"; cat "/hpc/jobs/$P/where"; }
 whole() { flock -n lock echo free || echo held; }
 part() { echo "range(TRY, WRITE, $1, 1)" | /root/locker | sed 's/yes/free/; s/no/held/'; }
-rival() { flock lock sh -c 'echo >> lock' 7>&- & R=$!; }
+rival() { flock lock sh -c 'echo >> lock' 7>&- & RIVAL=$!; }
+rival_ends() { wait "$RIVAL"; }
 won() { [ -s lock ] && echo won || echo waits; }
-end() { exec 7>&- 8<&-; wait $LOCKER; }
+end() { exec 7>&- 8<&-; wait "$LOCKER"; }
 `;
 
 /** By path below the root of a node. */
@@ -66,7 +67,7 @@ export function locksHold(nodes: () => ThreeNodes): void {
     });
 
     it('moves with the flock that it has taken at home, and a rival that waits all the time gets it only when the job lets go', async () => {
-      expect(await n1(`begin ${place} mosrun -L -h; ask 'flock L, 2'; rival; go 2; go 3; go 1; won; ask 'flock L, 8'; wait $R; won`)).toBe(
+      expect(await n1(`begin ${place} mosrun -L -h; ask 'flock L, 2'; rival; go 2; go 3; go 1; won; ask 'flock L, 8'; rival_ends; won`)).toBe(
         'yes, 2, 3, 0, waits, yes, won',
       );
     });
@@ -81,7 +82,7 @@ export function locksHold(nodes: () => ThreeNodes): void {
   });
 
   it('a plain program is adopted with its flock', async () => {
-    expect(await n1(`begin /tmp; ask 'flock L, 2'; rival; go 2; won; ask 'flock L, 8'; wait $R; won`)).toBe('yes, 2, waits, yes, won');
+    expect(await n1(`begin /tmp; ask 'flock L, 2'; rival; go 2; won; ask 'flock L, 8'; rival_ends; won`)).toBe('yes, 2, waits, yes, won');
   });
 
   it('programs on three nodes count in one file, and no step is lost', async () => {
@@ -93,6 +94,6 @@ export function locksHold(nodes: () => ThreeNodes): void {
   it('a lock outlives the agents of both nodes', async () => {
     expect(await n1(`begin /tmp mosrun -L -j2; ask 'flock L, 2'; rival; ${restart}`)).toBe('yes');
     await nodes().on('n2', restart);
-    expect(await n1(`won; ask 'flock L, 8'; wait $R; won`)).toBe('waits, yes, won');
+    expect(await n1(`won; ask 'flock L, 8'; rival_ends; won`)).toBe('waits, yes, won');
   });
 }
