@@ -15,8 +15,10 @@ const range = { start: position, end: position, exclusive: flag };
 export const readRange = shape(range);
 
 /** Returns a value in which each large number is text, as JSON can carry it. */
-export function withDigits(value: object): unknown {
-  return JSON.parse(JSON.stringify(value, (_, each: unknown) => (typeof each === 'bigint' ? String(each) : each)));
+export function withDigits(value: unknown): unknown {
+  if (typeof value === 'bigint') return String(value);
+  if (Array.isArray(value)) return value.map(withDigits);
+  return typeof value === 'object' && value !== null ? Object.fromEntries(Object.entries(value).map(([name, each]) => [name, withDigits(each)])) : value;
 }
 
 /** The owner of a lock on the node that asks: the boot of that node, the address of the root, and the kernel's number for the process or open file. */
