@@ -44,7 +44,9 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
       const before = Number(await n1('sleep 5; wc -l < /run/count'));
       expect(before).toBeGreaterThan(3);
       await nodes().lab.power('n2', 'off');
-      const again = await eventually(() => jobs().jobs.find(({ id, node }) => id === job.id && node !== 2), lostSeconds, 'it runs on another node');
+      // The job is listed on its next node as `starting` while criu restores it and takes its lock.
+      const runsAgain = () => jobs().jobs.find(({ id, node, state }) => id === job.id && node !== 2 && state === 'running');
+      const again = await eventually(runsAgain, lostSeconds, 'it runs on another node');
       expect(again.home).toBe(1);
       expect(await n1('flock -n /run/counting echo free || echo held')).toBe('held');
       expect(await n1('wait $P; echo over; tail -1 /run/count', 600)).toBe('over\n400');
