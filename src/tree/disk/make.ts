@@ -12,6 +12,7 @@ import {
   linkSync,
   mkdirSync,
   openSync,
+  renameSync,
   rmdirSync,
   symlinkSync,
   unlinkSync,
@@ -104,7 +105,10 @@ function makeBeside(directory: number, name: Name, object: Exclude<NewObject, { 
   }
 }
 
-/** Creates a socket by bind(2). Node removes the name that it has bound when the server closes, so the socket gets a second name before. */
+/**
+ * Creates a socket by bind(2). Node removes the name that it has bound when the server closes, so the socket is renamed before. On NFS, link(2) and unlink(2)
+ * would leave it a second name for a while.
+ */
 function bindSocket(directory: number, name: Name): void {
   const bound = `${name}s`;
   const server = createServer();
@@ -115,8 +119,7 @@ function bindSocket(directory: number, name: Name): void {
   server.listen({ path: at(directory, bound).toString(), exclusive: true }); // bind(2) is done when this returns
   try {
     if (look(directory, bound) === undefined) throw new TreeError('NOSPC', 'no socket could be made', failure);
-    linkSync(at(directory, bound), at(directory, name));
-    unlinkSync(at(directory, bound));
+    renameSync(at(directory, bound), at(directory, name));
   } finally {
     server.close();
   }
