@@ -54,7 +54,7 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
   });
   const inUse = () => migration?.homes() ?? new Set<number>();
   const isLost = (home: number): boolean => members().find(({ id }) => id === home)?.isLost ?? true;
-  const rootsServer = mfs && (await startRootsServer({ directory: locksDirectory, nfs: mfs.nfs, link, boot: bootId(), isLost, log }));
+  const rootsServer = mfs && (await startRootsServer({ directory: locksDirectory, nfs: mfs.nfs, wake: mfs.wake, link, boot: bootId(), isLost, log }));
   const roots = rootsServer && (await startRoots({ self: self.id, mounts: kernelMounts(rootsServer), inUse, log }));
   if (mfs !== undefined && roots !== undefined) {
     try {

@@ -43,7 +43,7 @@ async function main(): Promise<void> {
     ...{ program: process.argv[1] ?? '', top, state: `${scratch}/numbers`, patience: { mfs: 8000, away: 10_000 } },
   });
   const used = new Set<number>();
-  const server = await startRootsServer({ directory: `${scratch}/locks`, nfs: mfs.nfs, link, boot: 'first', isLost: () => false, log });
+  const server = await startRootsServer({ directory: `${scratch}/locks`, nfs: mfs.nfs, wake: mfs.wake, link, boot: 'first', isLost: () => false, log });
   const roots = await startRoots({ self, mounts: kernelMounts(server), inUse: () => used, log, directory: `${scratch}/roots` });
   say('ready');
   for await (const line of createInterface({ input: process.stdin })) {

@@ -54,6 +54,7 @@ export class Arrival implements ArrivingJob {
   }
 
   static async begin(places: Places, spec: JobSpec, build: Build): Promise<Arrival> {
+    await places.rootOf(spec.home); // the first mount takes seconds on an old machine, and the job runs on at its source until this returns
     const arrival = new Arrival(places, spec, build, await makePlace(places, spec.id));
     arrival.ends = arrival.prepare();
     arrival.ends.catch(() => {}); // `stand` waits for the same promise and throws the error

@@ -26,6 +26,7 @@ import { hasNetwork, mountIn, openSockets, type Sockets } from './private-networ
 
 export interface RootsServerOptions extends Omit<ManagerOptions, 'grant'> {
   readonly nfs: MfsService['nfs'];
+  readonly wake: MfsService['wake'];
   readonly log: Log;
 }
 
@@ -36,7 +37,7 @@ export interface RootsServer {
 }
 
 /** Begins to serve with the first mount, or at once if a previous agent has mounted roots. */
-export async function startRootsServer({ directory, nfs, ...options }: RootsServerOptions): Promise<RootsServer> {
+export async function startRootsServer({ directory, nfs, wake, ...options }: RootsServerOptions): Promise<RootsServer> {
   const { log } = options;
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const [network, portFile] = [join(directory, 'network'), join(directory, 'lockd.json')];
@@ -69,7 +70,7 @@ export async function startRootsServer({ directory, nfs, ...options }: RootsServ
   if (hasNetwork(network)) open().catch((error: unknown) => log('error', 'root.socket', { reason: sentence(error) }));
   return {
     async mount(at, home, address) {
-      await open();
+      await Promise.all([open(), wake(home)]);
       await mountIn(network, at, address, `${rootsPath}${home}`, rootOptions);
     },
     async close() {

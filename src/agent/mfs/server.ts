@@ -84,6 +84,8 @@ export interface MfsService extends Service {
   /** The parts of the NFS server, for the kernel's calls that arrive on another socket. */
   readonly nfs: Pick<RpcServerOptions, 'programs' | 'passOn' | 'limits'>;
   readonly locate: LocalFiles['locate'];
+  /** Makes a node start the thread that serves its files to jobs. */
+  readonly wake: (node: number) => Promise<unknown>;
 }
 
 /** Serves this node's files to the others and theirs to this node. Throws `FarmError` `port.taken` and what else binding throws. */
@@ -139,6 +141,7 @@ export async function startMfs(options: MfsOptions): Promise<MfsService> {
     ...nfs,
     nfs: parts,
     locate: files.locate,
+    wake: (node) => (node === self ? files.root(true) : others.root(node, true)),
     close() {
       closing ??= close();
       return closing;
