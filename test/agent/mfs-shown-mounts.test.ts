@@ -1,5 +1,6 @@
 // The mounts that other nodes see, for tables of proc_pid_mountinfo(5) from real nodes.
 import { expect, test } from 'vitest';
+import { parseSharedPaths } from '../../src/agent/mfs/shared-paths.ts';
 import { parseMounts, shownMounts } from '../../src/agent/mfs/shown-mounts.ts';
 
 /** A diskless node, with its own /hpc and /mfs, and the root of a guest. */
@@ -46,6 +47,26 @@ test('mounts below an empty directory are left out', () => {
 test('a node with its root on a disk shows no NFS mounts, because their server may use file numbers again', () => {
   const mountinfo = ['21 1 8:1 / / rw - ext4 /dev/sda1 rw', '28 21 0:26 / /home rw - nfs 10.11.0.1:/home rw,addr=10.11.0.1'].join('\n');
   expect(shown(mountinfo)).toEqual(['/ files -', '/home nothing 0']);
+});
+
+test('a node with its root in memory shows its shared paths, each with the rules of its server', () => {
+  const mountinfo = [
+    '21 1 0:27 / / rw - overlay overlay rw',
+    '28 21 0:26 / /home rw - nfs 10.11.0.1:/home rw,addr=10.11.0.1',
+    '29 21 0:28 / /homely rw - nfs 10.11.0.1:/homely rw,addr=10.11.0.1',
+    '30 21 0:29 / /mnt rw - nfs 10.11.0.1:/srv/box/in rw,addr=10.11.0.1',
+    '31 21 0:30 / /nas rw - nfs 10.9.0.9:/home rw,addr=10.9.0.9',
+  ].join('\n');
+  const shared = parseSharedPaths('# none 1 2\n10.11.0.1:/home root 65534 65534\n10.11.0.1:/srv/box all 500 501\n');
+  expect(
+    shownMounts(parseMounts(mountinfo), '/', shared).map(({ at, content, access }) => [at, content, access.squash, access.anonuid, access.anongid]),
+  ).toEqual([
+    ['/', 'files', 'none', 65534, 65534],
+    ['/home', 'files', 'root', 65534, 65534],
+    ['/homely', 'nothing', 'none', 65534, 65534],
+    ['/mnt', 'files', 'all', 500, 501],
+    ['/nas', 'nothing', 'none', 65534, 65534],
+  ]);
 });
 
 test.each([

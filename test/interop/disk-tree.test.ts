@@ -164,6 +164,24 @@ describe('on a file system', () => {
     await tree.close();
   });
 
+  test('that is a tmpfs over a squashfs, as a root in memory, numbers outlive copying up by another program', async () => {
+    mkdirSync(join(base, 'image/d'), { recursive: true });
+    for (const name of ['f', 'g']) writeFileSync(join(base, 'image/d', name), 'lower');
+    execFileSync('mksquashfs', [join(base, 'image'), join(base, 'squashfs'), '-quiet', '-no-progress']);
+    const [lower, writes] = [mount('lower', '-o', 'ro,loop', join(base, 'squashfs')), mount('writes', '-t', 'tmpfs', 'writes')];
+    for (const name of ['upper', 'work']) mkdirSync(join(writes, name));
+    const directory = mount('merged', '-t', 'overlay', '-o', `lowerdir=${lower},upperdir=${writes}/upper,workdir=${writes}/work,xino=on`, 'overlay');
+    const tree = openDiskTree({ directory, state: join(base, 'state'), clock, unborn: true });
+    const [folder = 0, changed = 0, replaced = 0] = ['d', 'd/f', 'd/g'].map((path) => at(tree, path));
+    writeFileSync(join(directory, 'd/f'), 'upper');
+    rmSync(join(directory, 'd/g'));
+    writeFileSync(join(directory, 'd/g'), 'another');
+    expect(text(tree, changed)).toBe('upper');
+    expect([at(tree, 'd'), tree.lookup(folder, 'f')]).toEqual([folder, changed]);
+    expect(refusal(() => text(tree, replaced))).toBe('STALE');
+    await tree.close();
+  });
+
   test('what is made belongs to whom it shall: owner, set-id bits, devices', async () => {
     mkdirSync(join(base, 'tree'));
     const tree = openTree(join(base, 'tree'));

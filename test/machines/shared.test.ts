@@ -1,6 +1,6 @@
 // Shared paths and their locks, for real: two diskless machines, one with its root mounted and one with its root in memory, and what Linux' own NFS
 // client and nfs-utils' rpc.statd make of our servers.
-import { readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -97,6 +97,24 @@ describe('two nodes with the same shared paths', () => {
     expect(await untilLogged('quota.reached', 30)).toMatchObject({ uid: 1500, quota: 1024 ** 2 });
     expect(await onConsole(lab, 'n2', quinn(`rm first; ${write('second')}`))).toBe('written');
     expect(farm(directory, 'user', 'usage')).toMatch(/^quinn +\/home +6\d\dK +1\.0M \(6\d %\)$/m);
+  });
+});
+
+describe('a job on the other node', () => {
+  it.each([
+    ['mounted', 'n1', 'n2'],
+    ['in memory', 'n2', 'n1'],
+  ])('has the files of a home whose root is %s, and is the same user in shared paths as there', async (_, home, other) => {
+    const box = join(directory, 'shared', 'srv', 'data', home);
+    mkdirSync(box);
+    chmodSync(box, 0o1777);
+    await onConsole(lab, home, `until [ -e /run/farm-agent/deputies/agent ] && mosctl isup ${other} > /dev/null; do sleep 1; done`, 120);
+    const socket = 'perl -e "socket(S, 1, 1, 0); bind(S, pack(q(S Z*), 1, q(socket))) or die \\$!"';
+    const work = `cd /srv/data/${home}; echo a > file; echo b >> file; ${socket}; stat -c %u:%F file socket; cat file /etc/hostname; touch ../x`;
+    expect((await onConsole(lab, home, `runon ${other} sh -c '${work}' 2>&1 < /dev/null; true`, 120)).split('\n')).toEqual([
+      ...['65534:regular file', '65534:socket', 'a', 'b', home],
+      "touch: cannot touch '../x': Permission denied",
+    ]);
   });
 });
 

@@ -2,18 +2,18 @@
 import { lstatSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
+import { FarmError, sentence, systemCode, unlessGone } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import { openAccess } from '../../nfs/access.ts';
 import type { ExportView, NfsExports } from '../../nfs/exports.ts';
 import type { HandleFields } from '../../nfs/handles.ts';
 import type { DiskTree } from '../../tree/disk/disk-tree.ts';
-import { type Identity, identityOf } from '../../tree/disk/object.ts';
+import { type Identity, inodeIn } from '../../tree/disk/object.ts';
 import { openDiskTree } from '../../tree/disk/open-disk-tree.ts';
 import { LiveTree } from '../../tree/live-tree.ts';
 import { type Name, type Tree, TreeError } from '../../tree/tree.ts';
 import type { LocalFilesOptions } from './local-files.ts';
 import { mfsJoined, mountsMax, ownerNumber, ownerOf, topMount } from './owners.ts';
+import { parseSharedPaths, sharedPathsFile } from './shared-paths.ts';
 import { parseMounts, type ShownMount, shownMounts } from './shown-mounts.ts';
 
 interface LocalExportsOptions extends LocalFilesOptions {
@@ -49,9 +49,10 @@ const emptyGeneration = 1;
 export class LocalExports implements NfsExports {
   private readonly options: LocalExportsOptions;
   private areas = new Map<number, Area>();
-  /** Mounts by the place where they are mounted: number of the mount around it, identity of the directory, name. */
+  /** Mounts by the place where they are mounted: number of the mount around it, inode number of the directory, name. */
   private joints = new Map<string, Area>();
-  private mountinfo = '';
+  /** The texts from which the areas were made. */
+  private known = '';
   private lookedAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: LocalExportsOptions) {
@@ -111,7 +112,7 @@ export class LocalExports implements NfsExports {
     if (tree === undefined) return undefined;
     return {
       tree,
-      access: openAccess,
+      access: area.shown.access,
       owner: ownerNumber({ node: this.options.node, mount: area.mount, away }),
       joined: mfsJoined,
       mountedOn: (directory, name) => {
@@ -123,7 +124,7 @@ export class LocalExports implements NfsExports {
 
   private joint({ mount }: Area, directory: Identity, name: Name): Area | undefined {
     this.look();
-    return this.joints.get(`${mount} ${directory} ${name}`);
+    return this.joints.get(`${mount} ${inodeIn(directory)} ${name}`);
   }
 
   private treeOf(area: Area): Tree | undefined {
@@ -152,9 +153,10 @@ export class LocalExports implements NfsExports {
     if (now >= this.lookedAt && now < this.lookedAt + mountsLifetime) return;
     this.lookedAt = now;
     const mountinfo = this.options.mountinfo?.() ?? readFileSync('/proc/self/mountinfo', 'latin1');
-    if (mountinfo === this.mountinfo) return;
-    this.mountinfo = mountinfo;
-    this.take(shownMounts(parseMounts(mountinfo), this.options.top));
+    const shared = unlessGone(() => readFileSync(join(this.options.top, sharedPathsFile), 'latin1')) ?? '';
+    if (mountinfo + shared === this.known) return;
+    this.known = mountinfo + shared;
+    this.take(shownMounts(parseMounts(mountinfo), this.options.top, parseSharedPaths(shared)));
   }
 
   private take(shown: readonly ShownMount[]): void {
@@ -184,7 +186,7 @@ export class LocalExports implements NfsExports {
     if (above === undefined) return;
     try {
       const stat = lstatSync(Buffer.from(dirname(at), 'latin1'), { bigint: true });
-      this.joints.set(`${above.mount} ${identityOf(stat)} ${basename(at)}`, area);
+      this.joints.set(`${above.mount} ${stat.ino} ${basename(at)}`, area);
     } catch (error) {
       if (systemCode(error) === undefined) throw error; // unmounted a moment ago, which the next list of mounts shows
     }

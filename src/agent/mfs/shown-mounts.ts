@@ -1,4 +1,6 @@
 // Selects the mounts of this node that other nodes see through /mfs, from the text of proc_pid_mountinfo(5).
+import { type Access, openAccess } from '../../nfs/access.ts';
+import type { SharedPaths } from './shared-paths.ts';
 
 /** A line of proc_pid_mountinfo(5). */
 interface Mount {
@@ -11,6 +13,8 @@ interface Mount {
   /** The mount point, one character a byte, as all paths of trees. */
   readonly at: string;
   readonly type: string;
+  /** The device, or for NFS `SERVER:PATH`. */
+  readonly source: string;
   /** Options of the file system, `rw,addr=10.11.0.1`. */
   readonly options: string;
 }
@@ -25,6 +29,8 @@ export interface ShownMount {
   readonly unborn: boolean;
   /** Locks are taken at an NFS server, for which flock(2) and fcntl(2) are the same. */
   readonly hasOneKindOfLock: boolean;
+  /** For a shared path: whom its server takes this node's users for. Other nodes' callers have to be the same there. */
+  readonly access: Access;
   /** Changes when something else is mounted there. */
   readonly stamp: string;
 }
@@ -42,9 +48,9 @@ export function parseMounts(mountinfo: string): readonly Mount[] {
   return mountinfo.split('\n').flatMap((line) => {
     const [before = '', after = ''] = line.split(' - ');
     const [id, parent, device, root, at] = before.split(' ');
-    const [type, , options] = after.split(' ');
+    const [type, source, options] = after.split(' ');
     if (id === undefined || parent === undefined || device === undefined || root === undefined || at === undefined || type === undefined) return [];
-    return [{ id: Number(id), parent: Number(parent), device, root: plain(root), at: plain(at), type, options: options ?? '' }];
+    return [{ id: Number(id), parent: Number(parent), device, root: plain(root), at: plain(at), type, source: plain(source ?? ''), options: options ?? '' }];
   });
 }
 
@@ -75,23 +81,25 @@ function visible(mounts: readonly Mount[]): readonly Mount[] {
 }
 
 /**
- * Returns the mounts to show below `top`, parents first. NFS mounts are shown only if they come from the server of the root: the farm's server never gives
- * a file's number to another file. This also leaves out `/mfs`, `/hpc` and the roots of jobs, which this node's own agent serves.
+ * Returns the mounts to show below `top`, parents first. NFS mounts are shown only if they are shared paths or come from the server of the root: the farm's
+ * server never gives a file's number to another file. This also leaves out `/mfs`, `/hpc` and the roots of jobs, which this node's own agent serves.
  */
-export function shownMounts(mounts: readonly Mount[], top: string): readonly ShownMount[] {
+export function shownMounts(mounts: readonly Mount[], top: string, shared: SharedPaths = new Map()): readonly ShownMount[] {
   const seen = visible(mounts);
   const root = seen.find(({ at }) => at === '/');
   const server = root?.type === 'nfs' ? addressOf(root) : undefined;
-  const isForFiles = (mount: Mount): boolean => local.includes(mount.type) || (mount.type === 'nfs' && server !== undefined && addressOf(mount) === server);
+  const rulesOf = ({ source }: Mount) => [...shared].find(([path]) => source === path || isBelow(source, path))?.[1];
+  const isFarms = (mount: Mount): boolean => rulesOf(mount) !== undefined || (server !== undefined && addressOf(mount) === server);
+  const isForFiles = (mount: Mount): boolean => local.includes(mount.type) || (mount.type === 'nfs' && isFarms(mount));
   const holder = seen
     .filter(({ at }) => at === top || isBelow(top, at))
     .reduce<Mount | undefined>((best, next) => (best === undefined || next.at.length > best.at.length ? next : best), undefined);
   if (holder === undefined) return [];
-  const shown: ShownMount[] = [{ at: top, parent: undefined, content: 'files', ...traitsOf(holder) }];
+  const shown: ShownMount[] = [{ at: top, parent: undefined, content: 'files', access: openAccess, ...traitsOf(holder) }];
   for (const mount of seen.filter(({ at }) => isBelow(at, top)).sort((a, b) => (a.at < b.at ? -1 : 1))) {
     const parent = shown.reduce((best, { at }, index) => (isBelow(mount.at, at) && at.length >= (shown[best]?.at.length ?? 0) ? index : best), 0);
     if (shown[parent]?.content !== 'files') continue;
-    shown.push({ at: mount.at, parent, content: isForFiles(mount) ? 'files' : 'nothing', ...traitsOf(mount) });
+    shown.push({ at: mount.at, parent, content: isForFiles(mount) ? 'files' : 'nothing', access: rulesOf(mount) ?? openAccess, ...traitsOf(mount) });
   }
   return shown;
 }

@@ -50,7 +50,7 @@ function derivedHostKey(key: Buffer, node: string): HostKey {
 function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey): RenderContext['nodes'] {
   const network = memoized(networkValues);
   const profile = memoized((of: Profile) => ({
-    shared: of.shared.map(({ path, access }) => ({ path, access: access.readOnly ? 'ro' : 'rw' })),
+    shared: of.shared.map(({ path, access: { readOnly, squash, anonuid, anongid } }) => ({ path, access: readOnly ? 'ro' : 'rw', squash, anonuid, anongid })),
     homes: farm.users.filter(({ home }) => !of.shared.some(({ path }) => isIn(home, path))).map(({ home, uid, gid }) => ({ path: home, uid, gid })),
     openmosix: openmosixLines(of.openmosix),
   }));

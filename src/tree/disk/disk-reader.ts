@@ -65,7 +65,7 @@ export class DiskReader {
     this.isOverlay = isOverlay;
     this.mounted = mounted;
     this.limits = limits;
-    this.reach = new Locator(rootFd, numbers, now, (parent, directory, name, stat) => this.identify(parent, directory, name, stat), mounted);
+    this.reach = new Locator(rootFd, numbers, now, (parent, directory, name, stat) => this.identify(parent, directory, name, stat), isOverlay, mounted);
     this.files = new OpenDiskFiles(this.reach, !isOverlay);
     this.listings = new Listings(now);
     this.tagged = new TagIndexes(now);
@@ -158,7 +158,7 @@ export class DiskReader {
   protected identify(parent: ObjectId, directory: number, name: Name, stat: BigIntStats): KnownObject {
     const identity = identityOf(stat);
     const place = { parent, name };
-    const known = this.numbers.find(identity);
+    const known = this.reach.known(stat);
     if (known !== undefined && known.kind === kindOf(stat)) {
       this.numbers.seen(known, place, Number(stat.nlink));
       this.reach.found(known.id);

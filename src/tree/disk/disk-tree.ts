@@ -9,7 +9,7 @@ import { at, holding, look, reopen, stale } from './descriptors.ts';
 import { DiskReader } from './disk-reader.ts';
 import { applyChange, make } from './make.ts';
 import { rootId } from './numbered-objects.ts';
-import { allocatedOf, checkName, diskError, identityOf } from './object.ts';
+import { allocatedOf, checkName, diskError, identityOf, inodeIn } from './object.ts';
 import type { KnownObject } from './object-table.ts';
 import { leastBytes } from './owner-usage.ts';
 
@@ -118,7 +118,7 @@ export class DiskTree extends DiskReader implements Tree {
     if (!this.isOverlay) return object;
     const stat = fstatSync(fd, { bigint: true });
     if (this.reach.is(object, stat)) return object;
-    if (object.identity.split('.')[0] !== stat.ino.toString()) throw stale(`object ${object.id} was replaced a moment ago`);
+    if (inodeIn(object.identity) !== stat.ino.toString()) throw stale(`object ${object.id} was replaced a moment ago`);
     const now = this.numbers.becomes(object, identityOf(stat));
     const above = object.places[0]?.parent;
     if (above !== undefined && object.id !== rootId) this.copiedUp(this.numbers.get(above), this.reach.directory(above));
@@ -176,7 +176,7 @@ export class DiskTree extends DiskReader implements Tree {
   private lostName(parent: ObjectId, name: Name, stat: BigIntStats): void {
     const wasLast = stat.nlink <= 1n || stat.isDirectory();
     if (wasLast) this.limits.quotas?.add(stat, -1);
-    const object = stat.dev === this.reach.device ? this.numbers.find(identityOf(stat)) : undefined;
+    const object = stat.dev === this.reach.device ? this.reach.known(stat) : undefined;
     if (object === undefined) return;
     if (wasLast) this.gone(object);
     else this.numbers.left(object, { parent, name });
@@ -200,7 +200,7 @@ export class DiskTree extends DiskReader implements Tree {
   }
 
   private moved(from: ObjectId, name: Name, to: ObjectId, newName: Name, before: BigIntStats): void {
-    const object = this.numbers.find(identityOf(before));
+    const object = this.reach.known(before);
     if (object === undefined) return;
     this.numbers.left(object, { parent: from, name });
     const directory = this.reach.directory(to);

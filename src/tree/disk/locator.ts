@@ -4,7 +4,7 @@ import { systemCode } from '../../base/errors.ts';
 import { type Name, type ObjectId, TreeError } from '../tree.ts';
 import { at, Descriptors, holdDirectory, look, pathOnly, stale } from './descriptors.ts';
 import { rootId } from './numbered-objects.ts';
-import { type Identity, identityOf, kindOf, type Mounted, onDisk } from './object.ts';
+import { type Identity, identityOf, kindOf, lowerIdentityOf, type Mounted, onDisk } from './object.ts';
 import type { ObjectNumbers } from './object-numbers.ts';
 import type { KnownObject, Place } from './object-table.ts';
 import { type Components, search } from './search.ts';
@@ -48,9 +48,11 @@ export class Locator {
   private allowance = searchBudget;
   private allowanceAt: number;
 
+  private readonly isOverlay: boolean;
   private readonly mounted: Mounted | undefined;
 
-  constructor(root: number, numbers: ObjectNumbers, now: () => number, identify: Identify, mounted?: Mounted) {
+  constructor(root: number, numbers: ObjectNumbers, now: () => number, identify: Identify, isOverlay: boolean, mounted?: Mounted) {
+    this.isOverlay = isOverlay;
     this.mounted = mounted;
     this.root = root;
     this.identify = identify;
@@ -62,7 +64,12 @@ export class Locator {
 
   /** Returns true if `stat` belongs to the object, and not to another one that has its name or inode number now. */
   is(object: { readonly identity: Identity }, stat: BigIntStats): boolean {
-    return stat.dev === this.device && identityOf(stat) === object.identity;
+    return stat.dev === this.device && (identityOf(stat) === object.identity || (this.isOverlay && lowerIdentityOf(stat) === object.identity));
+  }
+
+  /** Returns the object that `stat` belongs to, if it has a number. Another program may have copied the object up since it got that number. */
+  known(stat: BigIntStats): KnownObject | undefined {
+    return this.numbers.find(identityOf(stat)) ?? (this.isOverlay ? this.numbers.find(lowerIdentityOf(stat)) : undefined);
   }
 
   /**

@@ -11,6 +11,15 @@ export function identityOf(stat: BigIntStats): Identity {
   return `${stat.ino}.${stat.birthtimeNs}`;
 }
 
+/** Returns the identity that an object of an overlay file system had in a lower layer without times of creation, such as a squashfs. */
+export function lowerIdentityOf(stat: BigIntStats): Identity {
+  return `${stat.ino}.0`;
+}
+
+export function inodeIn(identity: Identity): string {
+  return identity.slice(0, identity.indexOf('.'));
+}
+
 /** Returns true if another tree is mounted on a name in a directory. */
 export type Mounted = (directory: Identity, name: Name) => boolean;
 
