@@ -24,6 +24,10 @@ const pause = 'open P, ">pid.new"; print P $$; close P; rename "pid.new", "pid";
 const fcntlLock = 'open L, ">>lock"; fcntl L, 6, $lock = pack "s x30", 1 or exit 1;';
 const readLock = 'open L, "+>lock"; syswrite L, "x"; fcntl L, 6, $lock = pack "x32" or exit 1;';
 const mappedLock = `${readLock} syscall 9, 0, 4096, 1, 1, fileno L, 0;`;
+/** A line of Perl whose child stands in read(2) from the file `stands` to the file `on`, as a process that was woken and has not had the processor yet. */
+const slowReader = (bytes: number): string =>
+  `${pause} if (!($c = fork)) { sysread STDIN, $b, ${bytes}; print "program $b"; exit } sleep 1; kill STOP, $c; open S, ">stands"; sleep 1 until -e "on"; kill CONT, $c; wait`;
+const standing = 'until [ -e stands ]; do sleep 0.02; done';
 const prelude = `cd "$(mktemp -d)"; waiting() { until [ -e pid ]; do sleep 0.02; done; cat pid; }
 moved() { P=$(waiting); for node in "$@"; do move $P $node; done; }\n`;
 const run = (script: string): Promise<string> => nodes.run(prelude + script);
@@ -76,6 +80,11 @@ describe('an adopted program', { timeout: limit }, () => {
   ])('takes no more of %s than it reads, and leaves the rest to the loop that started it', async (_, line) => {
     const loop = `read a; perl -e '${pause} sysread STDIN, $b, 2; print "program $b"'; while read a; do echo loop $a; done`;
     expect(await runMoved(line.replace('LOOP', () => loop))).toBe('program 2\nloop 3\nloop 4\ndone\n');
+  });
+
+  test('takes no more of a pipe while it has not read what it was given', async () => {
+    const line = `{ ${standing}; seq 3; sleep 2; touch on; } | { perl -e '${slowReader(2)}'; cat; }`;
+    expect(await runMoved(line)).toBe('program 1\n2\n3\ndone\n');
   });
 
   test('may seek in a file that only its waiting parent has too, who goes on behind it', async () => {
@@ -179,6 +188,16 @@ describe('at a terminal', { timeout: limit }, () => {
     await user.sees(/typed \$/);
     await user.aside('sleep 1; touch go');
     await user.sees(/typed 42/);
+    user.leave();
+  });
+
+  test('a second line stays for the shell while the program has not read the first', async () => {
+    const user = await sit();
+    user.type(`perl -e '${slowReader(99)}'\n`);
+    expect(await user.aside(`moved 2; touch go; ${standing}`)).toBe('done\n');
+    user.type('first\necho typed $((6 * 7))\n');
+    await user.aside('sleep 2; touch on');
+    await user.sees(/program first\r\n\$ typed 42/);
     user.leave();
   });
 

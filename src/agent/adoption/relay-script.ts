@@ -171,11 +171,21 @@ sub reap {
   }
 }
 
+# Returns true if the program has not read all that it was given: FIONREAD of pipe(7). A terminal tells that at the program's end only.
+sub has_unread {
+  my ($channel) = @_;
+  return unpack("i", control($channel->{fd}, 0x541B, "\0" x 4) // "") if !$channel->{terminal};
+  (my $far = open_path($terminal_name, 04400)) >= 0 or return 0;
+  my $ready = select(my $set = bits($far), undef, undef, 0);
+  shut($far);
+  return $ready > 0;
+}
+
 # Input that others share is asked for only while the program waits for it, and only as much: the rest belongs to whoever reads next.
 sub ask_for_input {
   my @empty = grep { $channels{$_}{kind} =~ /[ra]/ && $channels{$_}{bytes} eq "" } keys %channels;
-  # A process that was woken a moment ago still seems to wait. So the bytes that it has not read yet are counted first: FIONREAD of pipe(7).
-  my %unread = map { $_ => !$channels{$_}{terminal} && unpack("i", control($channels{$_}{fd}, 0x541B, "\0" x 4) // "") } @empty;
+  # A process that was woken a moment ago still seems to wait, so this look comes first.
+  my %unread = map { $_ => $channels{$_}{kind} eq "r" && has_unread($channels{$_}) } @empty;
   my %awaited = (grep { $channels{$_}{kind} eq "r" } @empty) ? awaited() : ();
   my $is_due = time != $repeated && $news->{bytes} eq "";
   $repeated = time if $is_due;
@@ -183,7 +193,7 @@ sub ask_for_input {
     my $channel = $channels{$which};
     my $link = $channel->{terminal} ? $terminal_name : readlink "/proc/self/fd/$channel->{fd}";
     my $wish = $channel->{kind} eq "a" ? "65536 read" : $awaited{$link} // 0;
-    $wish = 0 if $channel->{kind} eq "r" && $unread{$which} && $wish =~ /read/;
+    $wish = 0 if $unread{$which} && $wish =~ /read/;
     send_frame($news, "want", $which, $channel->{had}, $wish) if $wish ne $channel->{asked} || $wish && $is_due && $repeated % 5 == 0;
     $channel->{asked} = $wish;
   }
