@@ -45,6 +45,7 @@ export function openDriver(node: ThisNode, hosting: Hosting, options: DriverOpti
   /** The reasons for which moves with other nodes have come to nothing. */
   const reasons = new Map<number, string>();
   const behind = background(log);
+  const settling = settler(node, () => moves, apply);
 
   const incoming = takeIncoming(node, hosting, {
     ...{ background: behind, fault },
@@ -63,6 +64,7 @@ export function openDriver(node: ThisNode, hosting: Hosting, options: DriverOpti
   function apply(event: MoveEvent): void {
     const step = advance(moves, event, now());
     ({ moves } = step);
+    settling.note();
     for (const effect of step.effects) carryOut(effect);
   }
 
@@ -164,8 +166,6 @@ export function openDriver(node: ThisNode, hosting: Hosting, options: DriverOpti
     apply({ kind: 'heard', from, message, verdict });
   });
 
-  const settle = settler(node, () => moves, apply);
-
   return {
     holds,
     /** Offers a job to a node. Returns true if the offer was sent: not while a move with that node, or of that job, is under way. */
@@ -189,7 +189,7 @@ export function openDriver(node: ThisNode, hosting: Hosting, options: DriverOpti
     /** Repeats messages that may have been lost, and settles moves whose other side is gone; once a second. */
     async round(): Promise<void> {
       apply({ kind: 'tick' });
-      await settle();
+      await settling.round();
     },
     /** Withdraws the moves of jobs that were not given to anybody yet: they run on here. Settles when nothing is under way that this side alone can end. */
     async withdraw(): Promise<void> {

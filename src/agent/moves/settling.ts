@@ -2,7 +2,7 @@
 // Until the source gives the job away, no other node can have it. After that, the agent of the other side is asked if it has the job (`job.holds`). If its answer
 // does not settle the move, the job's home is asked where the job is (`job.home`).
 
-import type { MoveEvent, Moves } from '../../cluster/balancing/handshake.ts';
+import type { MoveEvent, MoveId, Moves } from '../../cluster/balancing/handshake.ts';
 import { pending } from '../../cluster/balancing/handshake.ts';
 import type { JobId } from '../../cluster/job-id.ts';
 import type { ThisNode } from '../job/this-node.ts';
@@ -14,32 +14,38 @@ import { type Fate, fateAt } from '../job/whereabouts.ts';
  */
 const homeDecides = 90_000;
 
-/** Returns the round. `moves` returns the state of the handshake, and `apply` tells it an event. */
-export function settler(node: ThisNode, moves: () => Moves, apply: (event: MoveEvent) => void): () => Promise<void> {
-  /** The start of each node's agent with which a move began. */
-  const peerAt = new Map<number, number>();
+/** `moves` returns the state of the handshake, and `apply` tells it an event. */
+export function settler(node: ThisNode, moves: () => Moves, apply: (event: MoveEvent) => void) {
+  /** For each move, the start of the other node's agent with which it began. */
+  const peerAt = new WeakMap<MoveId, number>();
+  const open = () => [...moves().outgoing, ...[...moves().incoming].filter(([, known]) => pending(known))];
 
   /** `isInDoubt`: the job was given or is stored, so that other nodes have to be asked which one has it. */
-  async function fateOf(peer: number, job: JobId, isInDoubt: boolean): Promise<Fate | undefined> {
+  async function fateOf(peer: number, move: MoveId, job: JobId, isInDoubt: boolean): Promise<Fate | undefined> {
     const known = node.member(peer);
     if (known === undefined) return undefined;
-    if (!peerAt.has(peer)) peerAt.set(peer, known.incarnation);
-    const isRenewed = known.incarnation !== peerAt.get(peer);
+    const isRenewed = known.incarnation > (peerAt.get(move) ?? known.incarnation);
     // TCP would wait a quarter of an hour for a node that is off, and the job with it.
     if (!isInDoubt) return isRenewed || known.state === 'dead' ? 'gone' : undefined;
     const isOff = known.state === 'dead' && node.now() - known.since >= homeDecides;
     return isRenewed || isOff ? await fateAt(node, peer, job, isOff) : undefined;
   }
 
-  return async () => {
-    const open = [...moves().outgoing, ...[...moves().incoming].filter(([, known]) => pending(known))];
-    for (const peer of peerAt.keys()) if (!open.some(([each]) => each === peer)) peerAt.delete(peer);
-    for (const [peer, { state, move, offered }] of open) {
-      const fate = await fateOf(peer, offered.job.id, state === 'given' || state === 'stored');
-      if (fate === 'gone') apply({ kind: 'gone', node: peer });
-      // The fact that the job runs there is told as the message that the other side would have sent.
-      else if (fate !== undefined)
-        apply({ kind: 'heard', from: peer, message: { kind: state === 'given' ? 'running' : 'withdraw', move }, verdict: () => 'late' });
-    }
+  return {
+    /** To be called after each event: the other agent may be started anew before the next round. An offer can be newer than gossip. */
+    note(): void {
+      for (const [peer, { move }] of open()) {
+        if (!peerAt.has(move)) peerAt.set(move, Math.max(node.member(peer)?.incarnation ?? 0, move.from === peer ? move.incarnation : 0));
+      }
+    },
+    async round(): Promise<void> {
+      for (const [peer, { state, move, offered }] of open()) {
+        const fate = await fateOf(peer, move, offered.job.id, state === 'given' || state === 'stored');
+        if (fate === 'gone') apply({ kind: 'gone', node: peer });
+        // The fact that the job runs there is told as the message that the other side would have sent.
+        else if (fate !== undefined)
+          apply({ kind: 'heard', from: peer, message: { kind: state === 'given' ? 'running' : 'withdraw', move }, verdict: () => 'late' });
+      }
+    },
   };
 }
