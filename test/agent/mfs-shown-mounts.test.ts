@@ -57,7 +57,7 @@ test('a node with its root in memory shows its shared paths, each with the rules
     '30 21 0:29 / /mnt rw - nfs 10.11.0.1:/srv/box/in rw,addr=10.11.0.1',
     '31 21 0:30 / /nas rw - nfs 10.9.0.9:/home rw,addr=10.9.0.9',
   ].join('\n');
-  const shared = parseSharedPaths('# none 1 2\n10.11.0.1:/home root 65534 65534\n10.11.0.1:/srv/box all 500 501\n');
+  const shared = parseSharedPaths('# none 1 2\n10.11.0.1:/home root 65534 65534\n10.11.0.1:/srv/box all 500 501\n', () => expect.unreachable());
   expect(
     shownMounts(parseMounts(mountinfo), '/', shared).map(({ at, content, access }) => [at, content, access.squash, access.anonuid, access.anongid]),
   ).toEqual([
@@ -67,6 +67,12 @@ test('a node with its root in memory shows its shared paths, each with the rules
     ['/mnt', 'files', 'all', 500, 501],
     ['/nas', 'nothing', 'none', 65534, 65534],
   ]);
+});
+
+test('a faulty line among the shared paths is reported by its number, and the others count', () => {
+  const faulty: number[] = [];
+  const shared = parseSharedPaths('# a comment\n\na:/one some 1 2\na:/two\troot 1  2\r\na:/three all 1\n', (line) => faulty.push(line));
+  expect([[...shared.keys()], faulty]).toEqual([['a:/two'], [3, 5]]);
 });
 
 test.each([

@@ -18,9 +18,10 @@ const directory = mkdtempSync(join(tmpdir(), 'farm-jobs-'));
 const cgroups = join(/^\S+ (\S+) cgroup2 /m.exec(readFileSync('/proc/mounts', 'utf8'))?.[1] ?? '/sys/fs/cgroup', `farm-jobs-test-${process.pid}`);
 let engine: JobEngineService;
 let number = 40;
+const rootOf = vi.fn(async () => '/');
 
 beforeAll(async () => {
-  engine = await startJobEngine({ log: () => {}, rootOf: async () => '/', directory, cgroups });
+  engine = await startJobEngine({ log: () => {}, rootOf, directory, cgroups });
 });
 
 afterAll(async () => {
@@ -180,4 +181,11 @@ test.each([
   expect(Math.floor((await job.usage()).memory / 2 ** 20)).toBe(20);
   await job.signal('SIGKILL');
   await job.ended;
+});
+
+test('a job is not awaited before its root is mounted, so that its source does not freeze it in vain', async () => {
+  const spec = plainSpec(++number, 'n1');
+  rootOf.mockRejectedValueOnce(new Error('the home is silent'));
+  await expect(engine.receive(spec)).rejects.toThrow('the home is silent');
+  expect([join(directory, spec.id), join(cgroups, spec.id)].filter((path) => existsSync(path))).toEqual([]);
 });

@@ -26,7 +26,7 @@ const readLock = 'open L, "+>lock"; syswrite L, "x"; fcntl L, 6, $lock = pack "x
 const mappedLock = `${readLock} syscall 9, 0, 4096, 1, 1, fileno L, 0;`;
 /** A line of Perl whose child stands in read(2) from the file `stands` to the file `on`, as a process that was woken and has not had the processor yet. */
 const slowReader = (bytes: number): string =>
-  `${pause} if (!($c = fork)) { sysread STDIN, $b, ${bytes}; print "program $b"; exit } sleep 1; kill STOP, $c; open S, ">stands"; sleep 1 until -e "on"; kill CONT, $c; wait`;
+  `${pause} if (!($c = fork)) { sysread STDIN, $b, ${bytes}; print "program $b"; exit } select undef, undef, undef, 0.02 until qx(cat /proc/$c/syscall) =~ /^0 0x0 /; kill STOP, $c; open S, ">stands"; sleep 1 until -e "on"; kill CONT, $c; wait`;
 const standing = 'until [ -e stands ]; do sleep 0.02; done';
 const prelude = `cd "$(mktemp -d)"; waiting() { until [ -e pid ]; do sleep 0.02; done; cat pid; }
 moved() { P=$(waiting); for node in "$@"; do move $P $node; done; }\n`;

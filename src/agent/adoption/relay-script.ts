@@ -171,7 +171,8 @@ sub reap {
   }
 }
 
-# Returns true if the program has not read all that it was given: FIONREAD of pipe(7). A terminal tells that at the program's end only.
+# Returns true if the program has not read all that it was given. A pipe says so by FIONREAD. A terminal says so only on the program's side, which is
+# opened for a moment; if that fails, the input is asked for all the same, so that the program does not wait for ever.
 sub has_unread {
   my ($channel) = @_;
   return unpack("i", control($channel->{fd}, 0x541B, "\0" x 4) // "") if !$channel->{terminal};

@@ -153,10 +153,12 @@ export class LocalExports implements NfsExports {
     if (now >= this.lookedAt && now < this.lookedAt + mountsLifetime) return;
     this.lookedAt = now;
     const mountinfo = this.options.mountinfo?.() ?? readFileSync('/proc/self/mountinfo', 'latin1');
-    const shared = unlessGone(() => readFileSync(join(this.options.top, sharedPathsFile), 'latin1')) ?? '';
+    const file = join(this.options.top, sharedPathsFile);
+    const shared = unlessGone(() => readFileSync(file, 'latin1')) ?? '';
     if (mountinfo + shared === this.known) return;
     this.known = mountinfo + shared;
-    this.take(shownMounts(parseMounts(mountinfo), this.options.top, parseSharedPaths(shared)));
+    const faulty = (line: number) => this.options.log('warn', 'mfs.unread', { file, line, reason: 'expected SERVER:PATH none|root|all ANONUID ANONGID' });
+    this.take(shownMounts(parseMounts(mountinfo), this.options.top, parseSharedPaths(shared, faulty)));
   }
 
   private take(shown: readonly ShownMount[]): void {
