@@ -2,15 +2,19 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect } from 'vitest';
+import { killDhclient, releaseDhclient, startDhclient } from './dhclient.ts';
 import { closeServices, folder, inside, ip, isRoot, layWires, pool, removeWires, serve, space, tryWith, udhcpc } from './dhcp-wires.ts';
 
 const servePool = (first: number, last: number, more: object = {}) => serve('sa', '10.77.1.1', {}, { pools: [pool('1', first, last)], ...more });
 
-/** dhclient with lease file and identifier of its own: two of them are two machines. */
-function dhclient(who: string, ...args: string[]): Promise<string> {
-  const files = ['-lf', join(folder, `${who}.leases`), '-pf', join(folder, `${who}.pid`), '-cf', join(folder, `${who}.conf`)];
-  return inside(space.a, 'dhclient', ['-v', '-1', '-sf', join(folder, 'dhclient-print'), ...files, ...args, 'a0']);
+const pidOf = (who: string) => join(folder, `${who}.pid`);
+
+/** dhclient has a lease file and an identifier of its own for each name: two of them are two machines. */
+function optionsOf(who: string, configuration = who): string[] {
+  return ['-v', '-sf', join(folder, 'dhclient-print'), '-lf', join(folder, `${who}.leases`), '-cf', join(folder, `${configuration}.conf`), 'a0'];
 }
+
+const dhclient = (who: string, configuration = who) => startDhclient(space.a, pidOf(who), optionsOf(who, configuration));
 
 const addressIn = (said: string) => /new_ip_address=(\S+)/.exec(said)?.[1];
 
@@ -28,7 +32,7 @@ afterEach(async () => {
   rmSync(join(folder, 'journal'), { force: true });
   for (const who of ['one', 'two']) {
     rmSync(join(folder, `${who}.leases`), { force: true });
-    if (isRoot) await inside(space.a, 'sh', ['-c', `test ! -e ${folder}/${who}.pid || kill $(cat ${folder}/${who}.pid); rm -f ${folder}/${who}.pid`]);
+    await killDhclient(space.a, pidOf(who));
   }
   if (isRoot) ip('-n', space.a, 'addr', 'flush', 'dev', 'a0');
 });
@@ -42,11 +46,11 @@ describe('a range of one address', () => {
   tryWith(['dhclient'], 'is one client’s until it gives it back, and then another’s', async () => {
     const service = await servePool(50, 50);
     expect(addressIn(await dhclient('one'))).toBe('10.77.1.50');
-    expect(addressIn(await dhclient('two', '-cf', join(folder, 'hasty.conf')))).toBeUndefined();
+    expect(addressIn(await dhclient('two', 'hasty'))).toBeUndefined();
     expect(await service.heard('dhcp.ignore', ({ reason }) => reason === 'pool-full')).toMatchObject({ asked: 'DISCOVER' });
 
     ip('-n', space.a, 'addr', 'add', '10.77.1.50/24', 'dev', 'a0');
-    await dhclient('one', '-r');
+    await releaseDhclient(space.a, pidOf('one'), optionsOf('one'));
     ip('-n', space.a, 'addr', 'flush', 'dev', 'a0');
     expect(await service.heard('dhcp.release')).toMatchObject({ address: '10.77.1.50' });
     expect(addressIn(await dhclient('two'))).toBe('10.77.1.50');
@@ -59,7 +63,7 @@ describe('a range of several', () => {
     const first = (await Promise.all([dhclient('one'), dhclient('two')])).map(addressIn);
     expect(new Set(first).size).toBe(2);
     expect(first).not.toContain(undefined);
-    for (const who of ['one', 'two']) await dhclient(who, '-x');
+    for (const who of ['one', 'two']) await killDhclient(space.a, pidOf(who));
     const again = [await dhclient('one'), await dhclient('two')];
     expect(again.map(addressIn)).toEqual(first);
     expect(again[0]).toContain('reason=REBOOT');
@@ -68,7 +72,7 @@ describe('a range of several', () => {
   tryWith(['dhclient'], 'a server that is killed and started again knows its leases', async () => {
     const service = await servePool(50, 59);
     const one = addressIn(await dhclient('one'));
-    await dhclient('one', '-x');
+    await killDhclient(space.a, pidOf('one'));
     await service.kill();
 
     const again = await servePool(50, 59);

@@ -8,6 +8,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect } from 'vitest';
+import { killDhclient, releaseDhclient, startDhclient } from './dhclient.ts';
 import { closeServices, folder, host, inside, ip, isRoot, layWires, macs, removeWires, serve, serveInVain, space, tryWith, udhcpc } from './dhcp-wires.ts';
 
 const serveA = (more: object = {}) => serve('sa', '10.77.1.1', { [macs.a]: host('1', 'n1', more) });
@@ -81,20 +82,21 @@ describe('an operating system’s client', () => {
 
   tryWith(['dhclient'], 'dhclient binds, comes back with the address it had, and releases it', async () => {
     const service = await serveA();
-    const common = ['-sf', join(folder, 'dhclient-print'), '-lf', join(folder, 'leases'), '-pf', join(folder, 'dhclient.pid'), '-cf', '/dev/null', '-1', 'a0'];
+    const pid = join(folder, 'dhclient.pid');
+    const common = ['-sf', join(folder, 'dhclient-print'), '-lf', join(folder, 'leases'), '-cf', '/dev/null', 'a0'];
     writeFileSync(join(folder, 'leases'), '');
-    const first = await inside(space.a, 'dhclient', ['-v', ...common]);
+    const first = await startDhclient(space.a, pid, ['-v', ...common]);
     expect(first).toContain('reason=BOUND');
     expect(first).toContain('new_ip_address=10.77.1.7');
     expect(first).toContain('new_host_name=n1');
     expect(await service.events(2)).toEqual(['dhcp.offer', 'dhcp.ack']);
 
-    await inside(space.a, 'dhclient', ['-x', ...common]);
-    expect(await inside(space.a, 'dhclient', common)).toContain('reason=REBOOT');
+    await killDhclient(space.a, pid);
+    expect(await startDhclient(space.a, pid, common)).toContain('reason=REBOOT');
     expect(await service.events(3)).toEqual(['dhcp.offer', 'dhcp.ack', 'dhcp.ack']);
 
     ip('-n', space.a, 'addr', 'add', '10.77.1.7/24', 'dev', 'a0');
-    await inside(space.a, 'dhclient', ['-r', ...common]);
+    await releaseDhclient(space.a, pid, common);
     expect(await service.heard('dhcp.release')).toMatchObject({ address: '10.77.1.7', node: 'n1' });
   });
 
@@ -105,10 +107,10 @@ describe('an operating system’s client', () => {
     const times = ['renew', 'rebind', 'expire'].map((word) => `${word} 5 2035/01/05 00:00:00;`);
     writeFileSync(leases, `lease {\n${[...lease, ...times].join('\n')}\n}\n`);
     const pid = join(folder, 'old.pid');
-    const said = await inside(space.a, 'dhclient', ['-sf', join(folder, 'dhclient-print'), '-lf', leases, '-pf', pid, '-cf', '/dev/null', '-1', 'a0']);
+    const said = await startDhclient(space.a, pid, ['-sf', join(folder, 'dhclient-print'), '-lf', leases, '-cf', '/dev/null', 'a0']);
     expect(await service.events(3)).toEqual(['dhcp.nak', 'dhcp.offer', 'dhcp.ack']);
     expect(said).toContain('new_ip_address=10.77.1.7');
-    await inside(space.a, 'dhclient', ['-x', '-pf', pid, '-lf', leases, 'a0']);
+    await killDhclient(space.a, pid);
   });
 
   tryWith(['dhcping'], 'dhcping finds it alive by INFORM and by REQUEST', async () => {

@@ -8,6 +8,8 @@ import { createInterface } from 'node:readline';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { readGolden } from '../support/dhcp-goldens.ts';
 import { command, farm } from '../support/farm-under-test.ts';
+import { killDhclient, startDhclient } from './dhclient.ts';
+import { ip, makeSpaces, removeSpaces } from './namespaces.ts';
 
 const programs = ['ip', 'udhcpc', 'dhclient', 'dhcrelay', 'dnsmasq'];
 const lacking = process.getuid?.() !== 0 ? 'root is needed' : programs.find((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0);
@@ -104,10 +106,6 @@ function newFarm(main: readonly string[], rest = 'nodes: {}'): string {
 
 const leased = ['unknown: lease', 'dynamic: 10.11.0.200-10.11.0.202'];
 
-function ip(...args: readonly string[]): void {
-  execFileSync('ip', args, { stdio: 'pipe' });
-}
-
 /** All that a program in a namespace says; whether it succeeds is in what it says. */
 function inside(space: Space, program: string, ...args: readonly string[]): string {
   const env = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' };
@@ -122,12 +120,13 @@ function udhcpc(space: Space, ...args: readonly string[]): Readonly<Record<strin
 }
 
 /** The lease that dhclient writes down, with these options asked for. */
-function dhclient(space: Space, definitions: string, asked: string): string {
+async function dhclient(space: Space, definitions: string, asked: string): Promise<string> {
   const path = (name: string): string => join(folder, `dhclient-${space}-${name}`);
   rmSync(path('leases'), { force: true });
   writeFileSync(path('conf'), `${definitions}\nrequest ${asked};\n`);
-  inside(space, 'dhclient', '-4', '-1', '-cf', path('conf'), '-lf', path('leases'), '-pf', path('pid'), '-sf', '/bin/true', 'eth0');
-  spawnSync('kill', [readFileSync(path('pid'), 'utf8').trim()]);
+  const said = await startDhclient(spaces[space], path('pid'), ['-4', '-v', '-cf', path('conf'), '-lf', path('leases'), '-sf', '/bin/true', 'eth0']);
+  await killDhclient(spaces[space], path('pid'));
+  expect(said).toContain('bound to');
   return readFileSync(path('leases'), 'utf8');
 }
 
@@ -180,10 +179,7 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     writeFileSync(sender, senderProgram);
     const names = 'ip router ntpsrv hostname lease mtu opt224 wpad';
     writeFileSync(join(folder, 'print'), `#!/bin/sh\nfor name in ${names}; do eval value=\\$$name; echo "$1 $name=$value"; done\n`, { mode: 0o755 });
-    for (const space of Object.values(spaces)) {
-      ip('netns', 'add', space);
-      ip('-n', space, 'link', 'set', 'lo', 'up');
-    }
+    makeSpaces(Object.values(spaces));
     layBridge();
     for (const [space, peer] of [
       ['a', 'eth0'],
@@ -216,7 +212,7 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
   });
 
   afterAll(() => {
-    for (const space of Object.values(spaces)) spawnSync('ip', ['netns', 'delete', space]);
+    removeSpaces(Object.values(spaces));
     rmSync(folder, { recursive: true, force: true });
   });
 
@@ -292,7 +288,7 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     await other('router', 'sockets bound', 'dnsmasq', '-d', '-p', '0', '-i', 'r0', '--bind-interfaces', '--no-ping', '--conf-file=/dev/null', ...pool);
     const server = await serve(directory);
     // Whoever is quicker: this client takes no offer of ours.
-    expect(dhclient('a', 'reject 10.11.0.1;', 'subnet-mask')).toContain('fixed-address 10.11.0.160;');
+    expect(await dhclient('a', 'reject 10.11.0.1;', 'subnet-mask')).toContain('fixed-address 10.11.0.160;');
     expect(await server.heard('dhcp.other-server', { mac: macs.a })).toMatchObject({ otherServer: '10.11.0.2', address: '10.11.0.160' });
   });
 
@@ -334,7 +330,7 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
         .replace('    image: debian-13', '    image: debian-13\n    options: { interface-mtu: 1400 }'),
     );
     const known = 'option wpad code 252 = text;\noption vendor-x code 224 = unsigned integer 16;';
-    const lease = dhclient('a', known, 'subnet-mask, ntp-servers, wpad, interface-mtu, host-name');
+    const lease = await dhclient('a', known, 'subnet-mask, ntp-servers, wpad, interface-mtu, host-name');
     for (const line of ['ntp-servers 10.11.0.8,10.11.0.7', 'wpad "http://wpad/"', 'vendor-x 5', 'interface-mtu 1400', 'host-name "n1"'])
       expect(lease).toContain(`option ${line};`);
     expect(udhcpc('b', '-O', 'ntpsrv', '-O', 'mtu')).toMatchObject({ ntpsrv: '10.11.0.8 10.11.0.7', mtu: '' });
