@@ -40,7 +40,7 @@ async function main(): Promise<void> {
     ...{ self, link, members, nomfs: () => nomfs, log, port: mfsPort },
     ...(mountPoint === undefined ? {} : { mountPoint }),
     ...(privileged === undefined ? {} : { privileged }),
-    ...{ program: process.argv[1] ?? '', top, state: `${scratch}/numbers`, patience: { mfs: 8000, away: 10_000 } },
+    ...{ program: process.argv[1] ?? '', top, state: `${scratch}/numbers` },
   });
   const used = new Set<number>();
   const server = await startRootsServer({ directory: `${scratch}/locks`, nfs: mfs.nfs, wake: mfs.wake, link, boot: 'first', isLost: () => false, log });
