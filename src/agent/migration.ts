@@ -50,6 +50,7 @@ import type { Sampler } from './machine/sample.ts';
 import type { JobSpec } from './messages/job-spec.ts';
 import { passCall, withDigits } from './messages/locks.ts';
 import { mfsPlace } from './mfs/server.ts';
+import { parseMounts, whyRootIsHidden } from './mfs/shown-mounts.ts';
 import { moveJob } from './server-jobs.ts';
 import { answerServer } from './server-questions.ts';
 import type { AgentState } from './settings/kept-state.ts';
@@ -235,6 +236,7 @@ async function thisNode({ self: { id: self }, link, log, table, agentVersion, im
   return {
     ...{ self, link, log, now: () => performance.now(), member: (id) => table.members.get(id) },
     versions: await ownVersions(agentVersion, await criuVersion(), image),
+    whyJobsStay: whyRootIsHidden(parseMounts(readFileSync('/proc/self/mountinfo', 'latin1'))),
     others: () => [...table.members.values()].filter(({ id, state }) => id !== self && state === 'alive').map(({ id }) => id),
     after: (milliseconds, act) => void setTimeout(() => ended.aborted || act(), milliseconds).unref(),
   };

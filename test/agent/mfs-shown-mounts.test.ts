@@ -1,7 +1,7 @@
 // The mounts that other nodes see, for tables of proc_pid_mountinfo(5) from real nodes.
 import { expect, test } from 'vitest';
 import { parseSharedPaths } from '../../src/agent/mfs/shared-paths.ts';
-import { parseMounts, shownMounts } from '../../src/agent/mfs/shown-mounts.ts';
+import { parseMounts, shownMounts, whyRootIsHidden } from '../../src/agent/mfs/shown-mounts.ts';
 
 /** A diskless node, with its own /hpc and /mfs, and the root of a guest. */
 const node = [
@@ -107,4 +107,13 @@ test('a system without a root shows nothing', () => {
 test('the stamp changes when another file system is mounted at the same place', () => {
   const stamp = (line: string) => shownMounts(parseMounts(`21 1 8:1 / / rw - ext4 a rw\n${line}`), '/')[1]?.stamp;
   expect(stamp('22 21 0:2 / /a rw - tmpfs p rw')).not.toBe(stamp('23 21 0:2 / /a rw - tmpfs p rw'));
+});
+
+test('a root in memory that an old image has mounted is named, with its remedy', () => {
+  const why = (options: string) =>
+    whyRootIsHidden(parseMounts(`21 1 0:20 / / rw - overlay overlay rw,${options},uuid=on\n27 21 0:25 / /tmp rw - tmpfs tmpfs rw`));
+  expect(why('lowerdir=/run/farm/below')).toMatch(/root: ram.*farm image build/);
+  expect(why('lowerdir=/run/farm/below,xino=on')).toBeUndefined();
+  expect(why('lowerdir=/var/lib/containers/1')).toBeUndefined();
+  expect(whyRootIsHidden(parseMounts(node))).toBeUndefined();
 });

@@ -35,7 +35,7 @@ export interface BeginningOptions {
 }
 
 /** Tries one node after the other, until `isOver` says that this agent ends. Throws the `FarmError` of the last node. */
-export async function beginJob({ self, link }: ThisNode, fresh: Fresh, options: BeginningOptions, isOver: () => boolean): Promise<void> {
+export async function beginJob({ self, link, whyJobsStay }: ThisNode, fresh: Fresh, options: BeginningOptions, isOver: () => boolean): Promise<void> {
   const { table } = options;
   const { caller } = fresh;
   if (caller.fault !== undefined) throw caller.fault;
@@ -44,11 +44,13 @@ export async function beginJob({ self, link }: ThisNode, fresh: Fresh, options: 
   const spec = specOf(fresh, run, options.facts());
   const nodes = run.place.kind === 'best' ? [...new Set([await options.place(spec, run.options), self])] : namedNodes(run, self);
   const hint = run.place.kind === 'one' && !run.force ? 'mosrun -F goes on anywhere' : undefined;
+  const startAt = (node: number) =>
+    whyJobsStay === undefined ? ask(link, node, startCall, { spec, options: run.options }) : Promise.reject(new FarmError('job.immovable', whyJobsStay));
   for (const node of nodes) {
     if (isOver()) throw new FarmError('job.fault', 'this agent ends, and the next one begins it');
     table.enter(spec, run.options, node);
     try {
-      return await (node === self ? options.startHere(spec, run.options) : ask(link, node, startCall, { spec, options: run.options }));
+      return await (node === self ? options.startHere(spec, run.options) : startAt(node));
     } catch (error) {
       if (!(error instanceof FarmError)) throw error;
       // After `link.cut` the job may run on that node: another attempt might start it twice.

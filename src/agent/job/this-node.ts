@@ -13,6 +13,8 @@ export interface ThisNode {
   readonly self: number;
   readonly link: Link;
   readonly versions: Versions;
+  /** The reason, if there is one, why no job of this home can run elsewhere. */
+  readonly whyJobsStay?: string | undefined;
   /** Returns what gossip says of a node; undefined if the map does not have it. */
   readonly member: (node: number) => Known | undefined;
   /** Returns the nodes that live, without this one. */

@@ -80,6 +80,13 @@ function visible(mounts: readonly Mount[]): readonly Mount[] {
   return mounts.filter((mount) => !covered(mount) && !hidden(mount));
 }
 
+/** Returns the reason why other nodes see no files of this node's root, or undefined if they do. images/initramfs/init mounts a root in memory. */
+export function whyRootIsHidden(mounts: readonly Mount[]): string | undefined {
+  const options = mounts.findLast(({ at }) => at === '/')?.options.split(',') ?? [];
+  if (!options.includes('lowerdir=/run/farm/below') || options.includes('xino=on')) return undefined;
+  return 'its home has `root: ram` and an old image, whose files other nodes cannot see: run farm image build, and boot that node again';
+}
+
 /**
  * Returns the mounts to show below `top`, parents first. NFS mounts are shown only if they are shared paths or come from the server of the root: the farm's
  * server never gives a file's number to another file. This also leaves out `/mfs`, `/hpc` and the roots of jobs, which this node's own agent serves.

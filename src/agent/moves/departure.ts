@@ -51,7 +51,7 @@ export interface DepartureOptions {
   readonly onFailed: (why: string) => void;
 }
 
-export function depart({ link, now }: ThisNode, hosted: Hosted, options: DepartureOptions) {
+export function depart({ link, now, whyJobsStay }: ThisNode, hosted: Hosted, options: DepartureOptions) {
   const { to, move, fault } = options;
   const { job, attached } = hosted;
   const { id } = job.spec;
@@ -116,6 +116,7 @@ export function depart({ link, now }: ThisNode, hosted: Hosted, options: Departu
 
   const send = async (): Promise<void> => {
     await fault('open', id);
+    if (whyJobsStay !== undefined && job.spec.home === link.self) throw new FarmError('job.immovable', whyJobsStay);
     control = await link.open(to, movePurpose, { move, spec: job.spec, luggage: luggageOf(hosted, link.self, now()) } satisfies MoveHeader);
     control.on('error', () => {}); // the reader reports the error
     goOn();
