@@ -16,6 +16,7 @@ export default defineConfig({
           name: 'unit',
           include: ['test/**/*.test.ts'],
           exclude: ['test/interop/**', 'test/machines/**', 'test/long/**'],
+          globalSetup: ['test/support/temporary-directory.ts'],
           expect,
           testTimeout: 20_000,
           isolate: false, // half the processor time; a file leaves no global of its process changed
