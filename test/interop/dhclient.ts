@@ -13,9 +13,9 @@ export async function startDhclient(where: string, pidFile: string, args: readon
 }
 
 /** Ends the daemon, if there is one, without a word to the server. */
-export async function killDhclient(where: string, pidFile: string): Promise<void> {
+export function killDhclient(pidFile: string): void {
   if (!existsSync(pidFile)) return;
-  await inside(where, 'kill', [readFileSync(pidFile, 'utf8').trim()]);
+  process.kill(Number(readFileSync(pidFile, 'utf8')));
   rmSync(pidFile, { force: true });
 }
 

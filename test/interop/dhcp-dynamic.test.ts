@@ -32,7 +32,7 @@ afterEach(async () => {
   rmSync(join(folder, 'journal'), { force: true });
   for (const who of ['one', 'two']) {
     rmSync(join(folder, `${who}.leases`), { force: true });
-    await killDhclient(space.a, pidOf(who));
+    killDhclient(pidOf(who));
   }
   if (isRoot) ip('-n', space.a, 'addr', 'flush', 'dev', 'a0');
 });
@@ -63,7 +63,7 @@ describe('a range of several', () => {
     const first = (await Promise.all([dhclient('one'), dhclient('two')])).map(addressIn);
     expect(new Set(first).size).toBe(2);
     expect(first).not.toContain(undefined);
-    for (const who of ['one', 'two']) await killDhclient(space.a, pidOf(who));
+    for (const who of ['one', 'two']) killDhclient(pidOf(who));
     const again = [await dhclient('one'), await dhclient('two')];
     expect(again.map(addressIn)).toEqual(first);
     expect(again[0]).toContain('reason=REBOOT');
@@ -72,7 +72,7 @@ describe('a range of several', () => {
   tryWith(['dhclient'], 'a server that is killed and started again knows its leases', async () => {
     const service = await servePool(50, 59);
     const one = addressIn(await dhclient('one'));
-    await killDhclient(space.a, pidOf('one'));
+    killDhclient(pidOf('one'));
     await service.kill();
 
     const again = await servePool(50, 59);

@@ -91,7 +91,7 @@ describe('an operating system’s client', () => {
     expect(first).toContain('new_host_name=n1');
     expect(await service.events(2)).toEqual(['dhcp.offer', 'dhcp.ack']);
 
-    await killDhclient(space.a, pid);
+    killDhclient(pid);
     expect(await startDhclient(space.a, pid, common)).toContain('reason=REBOOT');
     expect(await service.events(3)).toEqual(['dhcp.offer', 'dhcp.ack', 'dhcp.ack']);
 
@@ -110,7 +110,7 @@ describe('an operating system’s client', () => {
     const said = await startDhclient(space.a, pid, ['-sf', join(folder, 'dhclient-print'), '-lf', leases, '-cf', '/dev/null', 'a0']);
     expect(await service.events(3)).toEqual(['dhcp.nak', 'dhcp.offer', 'dhcp.ack']);
     expect(said).toContain('new_ip_address=10.77.1.7');
-    await killDhclient(space.a, pid);
+    killDhclient(pid);
   });
 
   tryWith(['dhcping'], 'dhcping finds it alive by INFORM and by REQUEST', async () => {

@@ -125,7 +125,7 @@ async function dhclient(space: Space, definitions: string, asked: string): Promi
   rmSync(path('leases'), { force: true });
   writeFileSync(path('conf'), `${definitions}\nrequest ${asked};\n`);
   const said = await startDhclient(spaces[space], path('pid'), ['-4', '-v', '-cf', path('conf'), '-lf', path('leases'), '-sf', '/bin/true', 'eth0']);
-  await killDhclient(spaces[space], path('pid'));
+  killDhclient(path('pid'));
   expect(said).toContain('bound to');
   return readFileSync(path('leases'), 'utf8');
 }

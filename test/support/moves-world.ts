@@ -37,6 +37,7 @@ interface Node {
 export interface WorldOptions {
   readonly fault?: Fault;
   readonly versions?: (node: number) => Versions;
+  readonly whyJobsStay?: (node: number) => string | undefined;
 }
 
 const incarnation = 7;
@@ -59,6 +60,7 @@ export class MovesWorld {
     const node = fakeNode(id, {
       ...{ link: this.links.of(id), versions: options.versions?.(id) ?? versions, ...clockOf(this.timers) },
       member: (other) => this.member(other),
+      whyJobsStay: options.whyJobsStay?.(id),
       log: (_level, event) => void this.events.push(event),
     });
     const engine = new FakeEngine(this.world, id);

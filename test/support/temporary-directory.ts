@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 export function setup(): () => void {
-  const directory = mkdtempSync(join(tmpdir(), 'ft'));
+  const directory = mkdtempSync(join(tmpdir(), 'ft')); // a short name, because the path of a socket has at most 107 bytes
   chmodSync(directory, 0o1777);
   process.env['TMPDIR'] = directory;
   return () => rmSync(directory, { recursive: true, force: true });

@@ -35,6 +35,17 @@ describe('a job', () => {
     expect(world.world.faults).toEqual([]);
   });
 
+  test('a home whose files are hidden keeps its own jobs and says why, but lets guests leave', async () => {
+    const world = worldOf(2, { whyJobsStay: (node) => (node === 1 ? 'its image is old' : undefined) });
+    const [own, guest] = [await world.job(1, 100), await world.job(2, 200, 1)];
+    world.node(1).following.request(own, 2);
+    await world.seconds(4);
+    expect([world.world.running.get(own), world.asked(own)]).toEqual([1, expect.stringContaining('its image is old')]);
+    world.node(2).following.request(guest, 2);
+    await world.seconds(4);
+    expect([world.world.running.get(guest), world.asked(guest)]).toEqual([2, 'done']);
+  });
+
   test('a job can be sent home again', async () => {
     const world = worldOf(2);
     const job = await world.job(1, 100);

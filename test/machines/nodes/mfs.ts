@@ -105,11 +105,13 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
   });
 
   describe('a node whose agent is killed', () => {
-    it('is EIO and no hang, and its files are good again with the next agent', async () => {
+    it('is EIO in bounded time, and its files are good again with the next agent', async () => {
       await n2('echo kept > /tmp/kept');
       await n1('exec 8< /test-mfs/2/tmp/kept');
       await n2('kill -9 $(cat /run/test-mfs/pid)');
-      expect(await n1('cat /test-mfs/2/etc/hostname 2>&1; cat /test-mfs/1/etc/hostname')).toMatch(/Input\/output error\nn1$/);
+      const said = await n1('s=$(date +%s); cat /test-mfs/2/etc/hostname 2>&1; cat /test-mfs/1/etc/hostname; echo $(( $(date +%s) - s ))');
+      expect(said).toMatch(/Input\/output error\nn1\n\d+$/);
+      expect(Number(said.split('\n').at(-1))).toBeLessThan(20);
       await n2('. /root/mfs-2.sh');
       expect(await n1('cat <&8; exec 8<&-; cat /test-mfs/2/etc/hostname')).toBe('kept\nn2');
     });
