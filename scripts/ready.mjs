@@ -83,7 +83,21 @@ export const pagePackages = ['chromium', 'fonts-dejavu-core', 'iproute2', 'opens
 export const checkPackages = ['perl-base', 'shellcheck'];
 
 /** Programs that the checks in test/released/ start. */
-export const releasedPackages = ['bsdutils', 'busybox-static', 'curl', 'e2fsprogs', 'iproute2', 'perl-base', 'tar', 'util-linux', 'xz-utils'];
+export const releasedPackages = [
+  'bsdutils',
+  'busybox-static',
+  'curl',
+  'e2fsprogs',
+  'iproute2',
+  'openssh-client',
+  'openssh-server',
+  'openssl',
+  'perl-base',
+  'restic',
+  'tar',
+  'util-linux',
+  'xz-utils',
+];
 
 /** Servers with which the benchmarks compare farm, and restic for that of backups. */
 export const benchPackages = [

@@ -53,7 +53,10 @@ await sideBySide('checks', [
   { name: 'scripts/programs.mjs', words: ['node', 'scripts/programs.mjs'] },
 ]);
 if (wanted.includes('unit')) await vitest('unit', '--maxWorkers', '2');
-const released = ['test/released/check.sh', 'test/released/interface/check.sh'].map((name) => ({ name, words: [name, '.'] }));
+const released = ['interface/check.sh', '50022bf/check.sh', 'check.sh'].map((name) => ({
+  name: `test/released/${name}`,
+  words: [`test/released/${name}`, '.'],
+}));
 if (wanted.includes('released')) await sideBySide('released', released);
 if (wanted.includes('bench')) await sideBySide('bench', smokes);
 if (wanted.includes('interop')) await vitest('interop');
