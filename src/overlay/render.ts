@@ -1,5 +1,6 @@
 // Renders the templates of overlays (`.hbs`, Handlebars) for the farm or for each node; other files stay as they are.
 import { FarmError, sentence } from '../base/errors.ts';
+import { keptBytes } from '../base/kept-text.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { compileStrictly, Omitted, type Template } from './strict-handlebars.ts';
 import { pathFault } from './tags/overlay-path.ts';
@@ -141,9 +142,10 @@ function onlyScope(name: string, scopes: ReturnType<typeof scopesOf>): readonly 
 
 /** Returns the function that makes the content for the values of a node, a user or all nodes. */
 function contentOf({ content, isSymlink }: TemplateFile, loop: Loop | undefined, origin: string): (values: object) => Content | undefined {
+  const hasKeptBytes = typeof content === 'string' && /\p{Surrogate}/u.test(content);
   const made = (rendered: string | Buffer): Content => {
     if (isSymlink) return { body: { kind: 'symlink', target: rendered.toString().trim() }, size: rendered.toString().trim().length };
-    const bytes = Buffer.from(rendered);
+    const bytes = hasKeptBytes ? keptBytes(rendered.toString()) : Buffer.from(rendered);
     return { body: { kind: 'bytes', bytes }, size: bytes.length };
   };
   if (typeof content !== 'string') {

@@ -39,8 +39,17 @@ it.each([
   expect([mode, body?.kind === 'bytes' && body.bytes.toString()]).toEqual([0o600, 'Grüße von Büro\nEnde\n']);
 });
 
+it('a template in Latin-1 keeps its bytes, and values are UTF-8', () => {
+  const bytes = Buffer.concat([Buffer.from('Grüße von ', 'latin1'), Buffer.from('Büro\nEnde\n')]);
+  expect(rendered(Buffer.from(text, 'latin1'))).toMatchObject({ mode: 0o600, size: bytes.length, body: { bytes } });
+});
+
+it.each(['\n', '\r\n'])('a template with crlf in its first line and the line end %j gives the line ends of Windows', (end) => {
+  const file = rendered(['{{!-- mode=0600 crlf --}}', 'farm={{farm.name}}', 'end', ''].join(end));
+  expect(file).toMatchObject({ mode: 0o600, body: { bytes: Buffer.from('farm=Büro\r\nend\r\n') } });
+});
+
 it.each([
-  ['Latin-1', Buffer.from('eins\nGrüße von {{farm.name}}\n', 'latin1'), '/o/etc/key.hbs:2: the template is not UTF-8'],
   ['half a UTF-16 character', Buffer.from([0xff, 0xfe, 0x41]), '/o/etc/key.hbs: the template is not UTF-16LE'],
   ['UTF-16 without a mark', Buffer.from('text', 'utf16le'), '/o/etc/key.hbs: the template has NUL characters'],
 ])('a template in %s is refused by its name', (_, content, message) => {
@@ -52,6 +61,9 @@ it.each([
   ['group=110, owner=105, mode=4750', { mode: 0o4750, uid: 105, gid: 110 }],
   ['owner=root group=shadow', { mode: 0o644, uid: 0, gid: 0, ownerNames: { group: 'shadow' } }],
   ['this file has mode=0600 there', { mode: 0o644, uid: 0, gid: 0 }],
+  ...['owner=Ms Brook, room 12', 'owner = Ms Brook', 'owner=brook@example.org', 'owner=Müller', 'group=teachers and staff', 'mode=kiosk'].map(
+    (note): [string, object] => [note, { mode: 0o644, uid: 0, gid: 0 }],
+  ),
   ['plain text for people', { mode: 0o644, uid: 0, gid: 0 }],
 ])('the first line "%s" is understood', (words, expected) => {
   for (const line of [`{{!-- ${words} --}}\n`, `{{! ${words} }}  \r\n`, `{{!--${words}--}}\n`, `{{!-- ${words} --}}`]) {
@@ -60,9 +72,20 @@ it.each([
   }
 });
 
-it.each(['mode=0800', 'mode=', 'owner = munge', 'mode=0600 for munge', 'owner=munge:munge', 'owner=4294967295', 'owner=munge grup=munge'])(
-  'the first line "%s" is refused: a file could be open to everybody by a typing error',
-  (words) => expect(refusal(`{{!-- ${words} --}}\nsecret\n`)).toMatch(/^\/o\/etc\/key\.hbs:1: \S+ says neither mode, owner nor group$/),
+it.each([
+  'mode=0800',
+  'mode=',
+  'owner = munge',
+  'mode=0600 for munge',
+  'owner=munge:munge',
+  'owner=4294967295',
+  'owner=munge grup=munge',
+  'mode=rw-------',
+  'mode=u=rw',
+  'owner=Ms Brook mode=0600',
+  'owner=munge group=munge plian',
+])('the first line "%s" is refused: a file could be open to everybody by a typing error', (words) =>
+  expect(refusal(`{{!-- ${words} --}}\nsecret\n`)).toMatch(/^\/o\/etc\/key\.hbs:1: \S+ says neither mode, owner nor group$/),
 );
 
 it('a file with a name in Latin-1 is refused by that name', () => {
