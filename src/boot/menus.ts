@@ -1,7 +1,7 @@
 // Renders the menu that a boot loader gets for one node: an iPXE script, a pxelinux.cfg or a grub.cfg.
 // The templates are in templates/boot/.
 import { renderTemplate } from '../overlay/render.ts';
-import { type BootPlan, httpBase, imagePath, kernelArguments, kernelCommandLine, scriptPath, startsKernel } from './plan.ts';
+import { type BootPlan, httpBase, imagePath, isIpxeSyntax, kernelArguments, kernelCommandLine, scriptPath, startsKernel } from './plan.ts';
 
 export interface MenuTemplate {
   readonly text: string;
@@ -25,9 +25,10 @@ export const menuTemplateNames: Readonly<Record<TextMenu, string>> = {
 export function renderMenu(menu: TextMenu, templates: MenuTemplates, farmName: string, plan: BootPlan): string {
   const { text, origin } = templates[menu];
   const path = imagePath(plan.image);
-  const words = kernelArguments(plan);
+  const passed = menu === 'ipxe' ? { ...plan, kernelArgs: plan.kernelArgs.filter((word) => !isIpxeSyntax(word)) } : plan;
+  const words = kernelArguments(passed);
   // A line that is too long must not keep a node from its own disk.
-  const line = startsKernel(plan.action) && menu !== 'autoexec' ? kernelCommandLine(plan) : words.join(' ');
+  const line = startsKernel(plan.action) && menu !== 'autoexec' ? kernelCommandLine(passed) : words.join(' ');
   return renderTemplate(text, origin, {
     farm: { name: farmName },
     node: { name: plan.node, mac: plan.mac ?? '', address: plan.address },

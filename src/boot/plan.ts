@@ -132,6 +132,11 @@ export function kernelArguments(plan: BootPlan): readonly string[] {
   ];
 }
 
+/** Returns true for a word that ends a command or begins a comment in iPXE's scripts, where nothing can quote it. */
+export function isIpxeSyntax(word: string): boolean {
+  return /^(?:\|\||&&|;|#.*)$/.test(word);
+}
+
 /** Most bytes of a kernel command line: Linux cuts off the rest (COMMAND_LINE_SIZE of x86, with a zero at the end). */
 export const commandLineMost = 2047;
 

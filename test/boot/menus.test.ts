@@ -40,6 +40,13 @@ describe('the menu of each loader for each action', () => {
     }
   });
 
+  it("leaves the words of iPXE's own syntax out of its script alone", () => {
+    const noted = { ...plan, kernelArgs: ['#note', ';', '||', '&&', 'quiet'] };
+    expect(renderMenu('ipxe', templates, 'lab', noted)).toBe(renderMenu('ipxe', templates, 'lab', plan));
+    expect(renderMenu('pxelinux', templates, 'lab', noted)).toContain(' #note ; || && quiet');
+    expect(renderMenu('grub', templates, 'lab', noted)).toContain(" '#note' ';' '||' '&&' quiet");
+  });
+
   it('has GRUB start the kernel only with its initramfs', () => {
     expect(renderMenu('grub', templates, 'lab', plan)).toMatch(/; then\n +if initrd \(\S+; then\n +boot\n/);
   });

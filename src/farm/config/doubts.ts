@@ -1,6 +1,6 @@
 // Values of a valid farm.yaml that mean something else than people expect: the farm goes on with them, and says it.
 import { FarmError } from '../../base/errors.ts';
-import { type BootPlan, kernelCommandLine } from '../../boot/plan.ts';
+import { type BootPlan, isIpxeSyntax, kernelCommandLine } from '../../boot/plan.ts';
 import type { Farm, Node } from './farm.ts';
 
 /** The word that stands for all nodes where a command takes nodes. */
@@ -17,7 +17,20 @@ export function ambiguousName(name: string): string | undefined {
 }
 
 export function doubtsOf(farm: Pick<Farm, 'nodes' | 'httpPort'>): readonly Doubt[] {
-  return [...nameDoubts(farm), ...commandLineDoubts(farm)];
+  return [...nameDoubts(farm), ...commandLineDoubts(farm), ...ipxeDoubts(farm)];
+}
+
+/** Finds the first node with kernel arguments that iPXE's script leaves out. */
+function ipxeDoubts({ nodes }: Pick<Farm, 'nodes'>): readonly Doubt[] {
+  const node = nodes.find(({ profile }) => profile.kernelArgs.some(isIpxeSyntax));
+  if (node === undefined) return [];
+  const words = node.profile.kernelArgs.filter(isIpxeSyntax).map((word) => `"${word}"`);
+  return [
+    {
+      says: `kernel_args of node ${node.name}: iPXE cannot pass ${words.join(', ')} to the kernel, and boots with the other words`,
+      remedy: 'remove such words from kernel_args; a comment belongs behind the list',
+    },
+  ];
 }
 
 /** Shorter arguments fit into every command line. */

@@ -89,12 +89,6 @@ describe('farm.yaml', () => {
   });
 
   test.each<[string, string, string, RegExp]>([
-    ...['||', '&&', ';', '#quiet'].map((word): [string, string, string, RegExp] => [
-      `the word ${word} for a boot loader`,
-      'id: 2',
-      `id: 2, kernel_args: [quiet, "${word}"]`,
-      /nodes.n2.kernel_args.1: boot loaders take this word for their own/,
-    ]),
     ...['\\n', '\\r', '\\0', '\\N'].map((sign): [string, string, string, RegExp] => [
       `a kernel argument with ${sign}`,
       'id: 2',

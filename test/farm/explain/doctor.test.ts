@@ -100,6 +100,11 @@ describe('farm doctor', () => {
     expect(found[0]).toMatch(wanted);
   });
 
+  it.each(['||', '&&', ';', '#note'])('warns of the kernel argument %s, which iPXE cannot pass', (word) => {
+    const noted = parseFarm(text('', `profiles: { default: { kernel_args: [quiet, "${word}"] } }`), '/lab');
+    expect(troubles(diagnose(noted, well))).toEqual([expect.stringContaining(`warn farm.yaml: kernel_args of node n1: iPXE cannot pass "${word}"`)]);
+  });
+
   it('warns of kernel arguments that are too long together with the words of the farm', () => {
     const long = (length: number) => parseFarm(text('', `profiles: { default: { kernel_args: [${'x'.repeat(length)}] } }`), '/lab');
     expect(troubles(diagnose(long(1800), well))).toEqual([]);
