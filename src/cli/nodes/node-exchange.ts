@@ -3,10 +3,11 @@ import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { Command, Option } from 'commander';
 import { stringify } from 'yaml';
+import { type Ipv4, inNetwork } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { configFile } from '../../farm/config/directory.ts';
-import { cardsOf, type Node } from '../../farm/config/farm.ts';
+import { cardsOf, type Network, type Node } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import { clientIdText } from '../../farm/config/identifiers.ts';
 import { type KnownNode, mergeNodes, newNames } from '../../farm/edit/merge-nodes.ts';
@@ -46,7 +47,13 @@ export function nodeImport(): Command {
       const source = file === '-' ? 'standard input' : basename(file);
       const text = listText(readFileSync(file === '-' ? 0 : file), source);
       const read = format ?? formatOf(text);
-      const { nodes, ignored, notes, refused } = importNodes(text, source, read, file === '-' ? noIncludes : includesOf(file));
+      let networks: readonly Network[] | undefined;
+      // The farm is read only for a list that asks, because that takes long with many nodes.
+      const fits = (address: Ipv4): boolean => {
+        networks ??= loadFarm(farmDirectory(command)).networks;
+        return networks.some(({ subnet }) => inNetwork(subnet, address));
+      };
+      const { nodes, ignored, notes, refused } = importNodes(text, source, read, file === '-' ? noIncludes : includesOf(file), fits);
       for (const note of notes) process.stderr.write(`${note}\n`);
       for (const what of ignored) process.stderr.write(`not imported: ${what}\n`);
       if (nodes.length + refused.length === 0)

@@ -1,5 +1,5 @@
 // Reads machines from a dhcpd.conf(5) of ISC and the files that it includes: every `host` declaration, at any depth.
-import { type Mac, parseMac } from '../../base/addresses.ts';
+import { type Ipv4, type Mac, parseIpv4, parseMac } from '../../base/addresses.ts';
 import { nameShape } from '../config/farm.ts';
 import { parseClientId } from '../config/identifiers.ts';
 import { dhcpdStatements, type Statement, type Token } from './dhcpd-syntax.ts';
@@ -13,7 +13,10 @@ interface Declaration extends Statement {
   readonly mayBoot: boolean;
 }
 
-export function importDhcpd(text: string, source: string, included: ReadIncluded): Imported {
+/** Returns true for an address in one of the farm's networks. */
+export type Fits = (address: Ipv4) => boolean;
+
+export function importDhcpd(text: string, source: string, included: ReadIncluded, fits: Fits): Imported {
   const list = new MachineList();
   const hosts: Declaration[] = [];
   const subclasses: Declaration[] = [];
@@ -32,7 +35,7 @@ export function importDhcpd(text: string, source: string, included: ReadIncluded
   };
   visitFile(text, source, true);
   const classes = classesOf(list, subclasses, hosts);
-  for (const host of hosts) addHost(list, host, classes);
+  for (const host of hosts) addHost(list, host, classes, fits);
   return list;
 }
 
@@ -69,7 +72,7 @@ function classesOf(list: MachineList, subclasses: readonly Declaration[], hosts:
   return classes;
 }
 
-function addHost(list: MachineList, host: Declaration, classes: ReadonlyMap<Mac | undefined, readonly string[]>): void {
+function addHost(list: MachineList, host: Declaration, classes: ReadonlyMap<Mac | undefined, readonly string[]>, fits: Fits): void {
   const { words, inner = [], place, mayBoot } = host;
   const name = words.at(-1)?.text ?? '';
   const unended = [host, ...inner].flatMap((statement) => statement.words.filter(beginsStatement));
@@ -84,7 +87,9 @@ function addHost(list: MachineList, host: Declaration, classes: ReadonlyMap<Mac 
     return;
   }
   const fixed = wordsBehind(inner, 'fixed-address')?.map(({ text }) => text) ?? [];
-  const [address, ...others] = fixed.filter(looksLikeAddress);
+  const addresses = fixed.filter(looksLikeAddress);
+  const address = fittingAddress(addresses, fits);
+  const others = addresses.filter((each) => each !== address);
   if (fixed.length > 0 && address === undefined)
     list.ignored.push(`${place}: fixed-address ${fixed.join(', ')} of host ${name}: it is a name, so an address is chosen`);
   if (others.length > 0) list.ignored.push(`${place}: further addresses of host ${name}: ${others.join(', ')}`);
@@ -98,6 +103,16 @@ function addHost(list: MachineList, host: Declaration, classes: ReadonlyMap<Mac 
     address: value(address, importedAddress),
     tags: tagNames(classes.get(parseMac(hardware ?? '')) ?? []),
   }));
+}
+
+/** Of several addresses dhcpd gives the one of the network that the host asks in. If none fits, the first is returned, so that its refusal is reported. */
+function fittingAddress(addresses: readonly string[], fits: Fits): string | undefined {
+  if (addresses.length < 2) return addresses[0];
+  const fitting = addresses.find((text) => {
+    const address = parseIpv4(text);
+    return address !== undefined && fits(address);
+  });
+  return fitting ?? addresses[0];
 }
 
 /** Returns true for a word in the middle of a statement that can only begin one. */

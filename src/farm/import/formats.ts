@@ -1,6 +1,6 @@
 // Recognises the format of a list of machines, and reads it: `farm node import`.
 import { hasHeading, importCsv } from './csv.ts';
-import { importDhcpd } from './dhcpd.ts';
+import { type Fits, importDhcpd } from './dhcpd.ts';
 import { importDnsmasq, isHostsLine } from './dnsmasq.ts';
 import { importEthers, isEthersHeading, isEthersLine } from './ethers.ts';
 import type { Imported } from './imported.ts';
@@ -24,9 +24,9 @@ const readers = {
 export type ImportFormat = keyof typeof readers;
 export const importFormats = ['csv', 'yaml', 'json', 'dhcpd', 'dnsmasq', 'warewulf', 'ethers', 'kea', 'xcat'] as const satisfies readonly ImportFormat[];
 
-/** Reads a list. Messages call it `source`. Throws `import.invalid`. */
-export function importNodes(text: string, source: string, format: ImportFormat, included: ReadIncluded = noIncludes): Imported {
-  return readers[format](text, source, included);
+/** Reads a list. Messages call it `source`, and `fits` chooses among several addresses of a machine. Throws `import.invalid`. */
+export function importNodes(text: string, source: string, format: ImportFormat, included: ReadIncluded = noIncludes, fits: Fits = () => true): Imported {
+  return readers[format](text, source, included, fits);
 }
 
 /** Marks of formats in a text without comment lines. The first that is found counts. */

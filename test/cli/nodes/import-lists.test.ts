@@ -52,6 +52,7 @@ const servers: readonly Case[] = [
   ['dhcpd with a placeholder', adaHost + host('spare', '0:0:0:0:0:0', '10.0.0.2'), [ada], 'spare, whose MAC address 00:00:00:00:00:00 is a placeholder'],
   ['dhcpd with classes', `${adaHost}subclass "old" 1:${one};\nsubclass "banned" 1:${two};`, [`${ada} old`], `list:3: ${two} of class banned`],
   ['dhcpd with a group that must not boot', `${adaHost}group { deny booting; ${host('bob', two, '10.0.0.2')} }`, [ada], 'bob, a machine to be ignored'],
+  ['dhcpd with an address for each network', host('ada', one, '192.168.7.1, 10.0.0.1, 10.0.0.2'), [ada], 'addresses of host ada: 192.168.7.1, 10.0.0.2'],
   ['dhcpd with a client id', 'host ada { option dhcp-client-identifier "\\000ab"; }', [expect.stringContaining('00:61:62')]],
   ['dnsmasq with hyphens, quotes and an umlaut', 'dhcp-host=02-00-00-00-00-01,"äda",10.0.0.1', [ada], 'is called ada'],
   ['Kea with comments', `// a\n{ "Dhcp4": { /* b */ "shared-networks": [{ "subnet4": [{ "reservations": [${adaReserved}, # c\n] }] }] } }`, [ada]],
