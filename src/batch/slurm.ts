@@ -50,7 +50,8 @@ export async function requeueJobsOf(farm: string, nodes: readonly string[]): Pro
     `--nodelist=${nodes.join(',')}`,
     '--Format=JobID:|,BatchFlag:|,Requeue:|',
   ]);
-  const jobs = lines.flatMap((line) => /^(\d+)\|1\|1\|$/.exec(line)?.[1] ?? []);
+  // BatchFlag is a counter: it is 0 for a job of srun or salloc, and slurmctld raises it when it requeues a batch job.
+  const jobs = lines.flatMap((line) => /^(\d+)\|[1-9]\d*\|1\|$/.exec(line)?.[1] ?? []);
   if (jobs.length > 0) await slurm(farm, 'scontrol', ['requeue', jobs.join(',')]);
   return jobs;
 }
