@@ -84,13 +84,13 @@ function isProgram(path, isDirectory) {
 function documentation(share, doc) {
   mkdirSync(dirname(doc), { recursive: true });
   renameSync(join(share, 'docs'), doc);
-  renameSync(join(share, 'README.md'), join(doc, 'README.md'));
+  for (const page of ['README.md', 'CHANGELOG.md']) renameSync(join(share, page), join(doc, page));
   writeFileSync(join(doc, 'copyright'), copyright(readFileSync(join(share, 'LICENSE'), 'utf8'), license));
   // The copyright file contains both.
   rmSync(join(share, 'LICENSE'));
   rmSync(join(share, 'dist/licences.txt'));
   const day = date.toUTCString().replace('GMT', '+0000');
-  const changes = `farm (${version}) unstable; urgency=medium\n\n  * Version ${version}, packaged by its own sources.\n\n -- ${maintainer}  ${day}\n`;
+  const changes = `farm (${version}) unstable; urgency=medium\n\n  * Version ${version}. CHANGELOG.md says what is new.\n\n -- ${maintainer}  ${day}\n`;
   writeFileSync(join(doc, 'changelog.gz'), gzipSync(changes, { level: 9 }));
 }
 

@@ -50,6 +50,8 @@ export const rooms = defineRule({
     const [, file] = /(?:^|.*\/)src\/(.+)$/.exec(filePath) ?? [];
     const specifier = node.text.replace(/^\s*['"]|['"]\s*$/g, '');
     if (file === undefined || !specifier.startsWith('.')) return;
+    // The project's package.json lies outside src/, and imports nothing.
+    if (specifier.endsWith('/package.json')) return;
     const here = roomOf(file);
     const there = roomOf(resolved(file, specifier));
     if (here === there || Number(floorOf.get(there)) < Number(floorOf.get(here))) return;

@@ -1,5 +1,6 @@
 // Starts and stops all parts of a node's agent: membership, load, jobs, /hpc, /mfs and the reports to the server.
 import { rmSync } from 'node:fs';
+import manifest from '../../package.json' with { type: 'json' };
 import type { Ipv4 } from '../base/addresses.ts';
 import { FarmError, sentence } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
@@ -35,8 +36,8 @@ import { type Status, serveStatus, statusMembers } from './status.ts';
 import { openDesk } from './tools/desk.ts';
 import { hpcPlace } from './tools/hpc.ts';
 
-/** Version of the agent, equal to the one in package.json, which is not in the bundle. */
-export const agentVersion = '0.1.0';
+/** Version of the agent, for people to read. What works together is decided by protocol and format numbers, never by this. */
+export const agentVersion = manifest.version;
 
 /** Time limit for each part of the goodbye, in milliseconds: all of it has to fit into one second. */
 const farewellTimeout = 700;
@@ -197,7 +198,6 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
       peers = await startPeers({
         ...{
           self: { id, address },
-          agentVersion,
           incarnation: state.get().incarnation,
           map: () => map.file.map,
           names: () => map.file.names,

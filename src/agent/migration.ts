@@ -73,7 +73,6 @@ const notForJobs = ['/hpc', '/run/farm-agent', '/run/credentials'];
 
 export interface MigrationOptions {
   readonly self: { readonly id: number; readonly address: Ipv4 };
-  readonly agentVersion: string;
   readonly incarnation: number;
   readonly map: () => ClusterMap;
   /** Returns the host names of nodes by their addresses. */
@@ -232,10 +231,10 @@ async function start(options: MigrationOptions): Promise<Migration> {
 }
 
 /** The timers that `after` has set stop with `ended`, and so do all rounds. */
-async function thisNode({ self: { id: self }, link, log, table, agentVersion, image }: MigrationOptions, ended: AbortSignal): Promise<ThisNode> {
+async function thisNode({ self: { id: self }, link, log, table, image }: MigrationOptions, ended: AbortSignal): Promise<ThisNode> {
   return {
     ...{ self, link, log, now: () => performance.now(), member: (id) => table.members.get(id) },
-    versions: await ownVersions(agentVersion, await criuVersion(), image),
+    versions: await ownVersions(await criuVersion(), image),
     whyJobsStay: whyRootIsHidden(parseMounts(readFileSync('/proc/self/mountinfo', 'latin1'))),
     others: () => [...table.members.values()].filter(({ id, state }) => id !== self && state === 'alive').map(({ id }) => id),
     after: (milliseconds, act) => void setTimeout(() => ended.aborted || act(), milliseconds).unref(),

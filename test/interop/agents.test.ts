@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import manifest from '../../package.json' with { type: 'json' };
 import { noFlags } from '../../src/cluster/entry.ts';
 import { encodeGossip, type Gossip } from '../../src/cluster/gossip.ts';
 import { gossipKey } from '../../src/cluster/key.ts';
@@ -58,7 +59,7 @@ describe.sequential('three agents', () => {
     for (const id of [1, 2, 3]) {
       for (const other of [1, 2, 3].filter((one) => one !== id)) await agent(id).until(new RegExp(`^member.alive id=${other} `, 'm'));
       const report = await server.until(`of node ${id} with two live members`, (one) => one.id === id && one.counts.alive === 2);
-      expect(report).toMatchObject({ stage: 'agent', system: 'starting', version: '0.1.0', members: [{ state: 'alive' }, { state: 'alive' }] });
+      expect(report).toMatchObject({ stage: 'agent', system: 'starting', version: manifest.version, members: [{ state: 'alive' }, { state: 'alive' }] });
       expect(report.memory.total).toBeGreaterThan(report.memory.available);
     }
   });

@@ -61,6 +61,7 @@ describe('the Debian package', () => {
     expect(readFileSync(join(root, 'usr/share/zsh/vendor-completions/_farm'), 'utf8')).toMatch(/^#compdef farm\n/);
     expect(readFileSync(join(root, 'usr/share/fish/vendor_completions.d/farm.fish'), 'utf8')).toContain('complete -c farm');
     expect(readFileSync(join(root, 'usr/share/doc/farm/reference/errors.md'), 'utf8')).toContain('`port.taken`');
+    expect(readFileSync(join(root, 'usr/share/doc/farm/CHANGELOG.md'), 'utf8')).toContain(`\n## ${version}\n`);
     const copyright = readFileSync(join(root, 'usr/share/doc/farm/copyright'), 'utf8');
     const told = (text: string): readonly string[] => [...text.matchAll(/^([\w@/-]+) \d[\w.-]*, [\w.-]+(?:, in .*)?:$/gm)].map(([, name = '']) => name);
     const copied = told(readFileSync(join(top, 'dist/licences.txt'), 'utf8'));

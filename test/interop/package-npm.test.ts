@@ -32,7 +32,18 @@ describe('installed by npm', () => {
   const installed = join(prefix, 'lib/node_modules/farm');
 
   it('has what runs and what is read, and nothing of what only its makers need', () => {
-    expect(readdirSync(installed).sort()).toEqual(['LICENSE', 'README.md', 'bin', 'dist', 'docs', 'images', 'node_modules', 'package.json', 'templates']);
+    expect(readdirSync(installed).sort()).toEqual([
+      'CHANGELOG.md',
+      'LICENSE',
+      'README.md',
+      'bin',
+      'dist',
+      'docs',
+      'images',
+      'node_modules',
+      'package.json',
+      'templates',
+    ]);
     expect(readdirSync(join(installed, 'dist'), { recursive: true, encoding: 'utf8' }).filter((path) => !/\.m?js$|\/?[a-z0-9]+$/.test(path))).toEqual([]);
     expect(readdirSync(join(installed, 'node_modules'))).not.toEqual(expect.arrayContaining(['typescript']));
   });

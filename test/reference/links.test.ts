@@ -1,7 +1,8 @@
-// Links and file names in README, CONTRIBUTING and docs/ lead to files and headings that exist, and so do the pages that source files name.
+// Links and file names in README, CHANGELOG, CONTRIBUTING and docs/ lead to files and headings that exist, and so do the pages that source files name.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import manifest from '../../package.json' with { type: 'json' };
 import { top } from './logged.ts';
 
 const filesBelow = (folder: string): readonly string[] =>
@@ -10,7 +11,7 @@ const filesBelow = (folder: string): readonly string[] =>
     .filter((path) => statSync(join(top, path)).isFile());
 
 const sources = ['src', 'test', 'bench', 'scripts', 'images', 'templates'].flatMap(filesBelow);
-const pages = ['README.md', 'CONTRIBUTING.md', ...filesBelow('docs').filter((path) => path.endsWith('.md'))];
+const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...filesBelow('docs').filter((path) => path.endsWith('.md'))];
 const files = [...pages, ...sources, ...filesBelow('docs')];
 const textOf = (path: string): string => readFileSync(join(top, path), 'utf8');
 
@@ -50,6 +51,10 @@ describe.each(pages)('%s', (page) => {
     const isThere = (path: string): boolean => path.startsWith('dist/') || files.some((file) => `/${file}`.endsWith(`/${path}`));
     expect(named.filter((path) => !isThere(path))).toEqual([]);
   });
+});
+
+it('CHANGELOG.md begins with the version of package.json', () => {
+  expect(/^## (.+)$/m.exec(textOf('CHANGELOG.md'))?.[1]).toBe(manifest.version);
 });
 
 it('docs/architecture.md shows every room of src/', () => {

@@ -38,7 +38,7 @@ const { table, tell } = await startMembership({
 });
 const link = await startLink({ self, map, keys, refuse, log });
 const migration = await startMigration({
-  ...{ self, agentVersion: '0', incarnation: state.get().incarnation, map, names: () => new Map(), keys, table, state, link, refuse, log },
+  ...{ self, incarnation: state.get().incarnation, map, names: () => new Map(), keys, table, state, link, refuse, log },
   ...{ sampler, measures: own.measures, rootOf: async () => '/', locate: async () => undefined, image: '', server: '127.0.0.1', homeLost: 'kill' },
   ...{ adopt: 'all', way, tell, report() {} },
 });

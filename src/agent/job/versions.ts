@@ -1,9 +1,15 @@
 // Decides whether this node can restore a job that another node has frozen, by the versions that both must share.
-// These are the kernel, the processor's instructions, criu and the agent: criu.org/Simple_TCP_pair and criu's cpuinfo images. criu itself restores across
-// kernels of one series at most.
+// These are the kernel, the processor's instructions, criu and the job protocol: criu.org/Simple_TCP_pair and criu's cpuinfo images. criu itself restores
+// across kernels of one series at most.
 import { readFile } from 'node:fs/promises';
 import { readKernelFile } from '../machine/share.ts';
 import type { Versions } from '../messages/luggage.ts';
+
+/**
+ * Number of the job protocol: how agents hand over a frozen job, and store it in a checkpoint. It is not farm's version, and stays when that changes.
+ * Released agents compare it with this very text, so another value stops moves to and from them and voids all checkpoints.
+ */
+const jobProtocol = '0.1.0';
 
 /**
  * Flags of /proc/cpuinfo that stand for instructions which programs can use. The others are about the kernel, power, virtual machines and the faults of
@@ -24,14 +30,14 @@ export function lacking(features: readonly string[], needed: readonly string[]):
 
 /**
  * Returns the reason why `here` cannot thaw a job that was frozen at `there`, or undefined if it can. `isHome`: the job comes home, which it may do from an
- * agent of another version too; otherwise an update would leave it abroad.
+ * agent with another job protocol too; otherwise an update would leave it abroad.
  */
 export function mismatch(here: Versions, there: Versions, isHome = false): string | undefined {
   if (here.kernel !== there.kernel && !(isHome && isSameImage(here, there))) return `kernel ${here.kernel} here, ${there.kernel} there`;
   if (here.criu !== there.criu) return here.criu === '' ? 'no criu here' : `criu ${here.criu} here, ${there.criu === '' ? 'none' : there.criu} there`;
   const missing = lacking(here.features, there.features);
   if (missing.length > 0) return `the processor here lacks ${missing.slice(0, 5).join(', ')}${missing.length > 5 ? ` and ${missing.length - 5} more` : ''}`;
-  if (here.agent !== there.agent && !isHome) return `farm-agent ${here.agent} here, ${there.agent} there`;
+  if (here.agent !== there.agent && !isHome) return `job protocol ${here.agent} here, ${there.agent} there`;
   return undefined;
 }
 
@@ -41,10 +47,10 @@ function isSameImage(one: Versions, other: Versions): boolean {
 }
 
 /** Returns the versions of this machine. `criu`: the words of `criu --version`. */
-export async function ownVersions(agent: string, criu: string, image: string): Promise<Versions> {
+export async function ownVersions(criu: string, image: string): Promise<Versions> {
   // In a startup snapshot, os.release() is that of the machine that has built the image.
   const kernel = (await readFile('/proc/sys/kernel/osrelease', 'latin1')).trim();
-  return { agent, kernel, criu, image, features: ownFeatures() };
+  return { agent: jobProtocol, kernel, criu, image, features: ownFeatures() };
 }
 
 export function ownFeatures(): readonly string[] {

@@ -65,7 +65,10 @@ export const readPositions = shape({ input: whole, inputEnded: flag, output: who
 /** Offsets in the streams of a job: the number of bytes that have passed through each channel since the job began; 0 if absent. */
 export type StreamPositions = ReturnType<typeof readPositions>;
 
-/** `kernel`: as `uname -r` prints it. `criu`: empty on a node without criu. `image`: the farm's image that the node has booted; empty if that is not known. */
+/**
+ * `agent`: the number of the job protocol, not the agent's version. `kernel`: as `uname -r` prints it. `criu`: empty on a node without criu.
+ * `image`: the farm's image that the node has booted; empty if that is not known.
+ */
 export const readVersions = shape({ agent: version, kernel: version, criu: version, image: version, features });
 
 /** The properties of a node that must be the same where a job is frozen and where it is restored. */

@@ -1,7 +1,7 @@
 // Tests on which nodes a job can be thawed that another node has frozen.
 
 import { describe, expect, test } from 'vitest';
-import { mismatch, parseFeatures } from '../../../src/agent/job/versions.ts';
+import { mismatch, ownVersions, parseFeatures } from '../../../src/agent/job/versions.ts';
 import { versions } from '../../support/fake-node.ts';
 
 describe('a job that another node has frozen', () => {
@@ -13,12 +13,20 @@ describe('a job that another node has frozen', () => {
     ['a job from a processor that can do less can be thawed', { features: ['sse'] }, undefined],
     ['a job from a node under a hypervisor can be thawed', { features: ['sse', 'hypervisor'] }, undefined],
     ['a job from a node with newer microcode can be thawed', { features: ['sse', 'md_clear', 'flush_l1d', 'hwp', 'ept'] }, undefined],
-    ['a job from a node with another agent cannot be thawed', { agent: '0.2.0' }, 'farm-agent 0.1.0 here, 0.2.0 there'],
+    ['a job from a node with another job protocol cannot be thawed', { agent: '0.2.0' }, 'job protocol 0.1.0 here, 0.2.0 there'],
   ])('%s', (_what, there, expected) => {
     expect(mismatch(versions, { ...versions, ...there })).toBe(expected);
   });
 
-  test('a job comes home from a node with another agent', () => {
+  test('jobs and checkpoints pass between this version and 0.1.0 or 0.2.0, in both directions', async () => {
+    const own = await ownVersions('4.1.1', 'mos');
+    // Both released agents send and store this text, and refuse any other.
+    const released = { ...own, agent: '0.1.0' };
+    expect(own).toEqual(released);
+    expect(mismatch(own, released)).toBeUndefined();
+  });
+
+  test('a job comes home from a node with another job protocol', () => {
     expect(mismatch(versions, { ...versions, agent: '0.2.0' }, true)).toBeUndefined();
   });
 
