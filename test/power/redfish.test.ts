@@ -9,7 +9,7 @@ import { FarmError } from '../../src/base/errors.ts';
 import type { PowerOrder } from '../../src/power/order.ts';
 import { orderByRedfish, orderSystem } from '../../src/power/redfish.ts';
 import type { RedfishDoor } from '../../src/power/redfish-answer.ts';
-import { serverCertificate } from '../boot/http/certificates.ts';
+import { expiredCertificate, renewedCertificate, serverCertificate } from '../boot/http/certificates.ts';
 import { assertInTime } from '../support/fuzz.ts';
 import { RedfishService } from '../support/redfish-service.ts';
 
@@ -58,6 +58,18 @@ describe('power by Redfish', () => {
   it('trusts any certificate only where farm.yaml says so', async () => {
     expect(await give('status', { ca: undefined })).toMatchObject(failure(/certificate of 127\.0\.0\.1 is not trusted/));
     expect(await give('status', { ca: undefined, insecure: true })).toEqual({ kind: 'state', state: 'off' });
+  });
+
+  it('accepts the very certificate that `ca` names, also if it has expired, in a file with others and CRLF', async () => {
+    service.present(expiredCertificate);
+    writeFileSync(join(directory, 'own.pem'), `${renewedCertificate}${expiredCertificate}`.replaceAll('\n', '\r\n'));
+    expect(await give('status', { ca: 'own.pem' })).toEqual({ kind: 'state', state: 'off' });
+  });
+
+  it('sends no password to a controller with another certificate than `ca`', async () => {
+    service.present(renewedCertificate);
+    expect(await give('status', { password_file: 'wrong' })).toMatchObject(failure(/certificate of 127\.0\.0\.1 is not trusted/));
+    expect(service.wrongPasswords).toBe(0);
   });
 
   it.each([

@@ -50,6 +50,11 @@ export class RedfishService {
     return `127.0.0.1:${(this.server.address() as AddressInfo).port}`;
   }
 
+  /** Gives the service another certificate for the same key. */
+  present(cert: string): void {
+    this.server.setSecureContext({ key: serverKey, cert });
+  }
+
   async listen(): Promise<this> {
     await once(this.server.listen(0, '127.0.0.1'), 'listening');
     return this;
