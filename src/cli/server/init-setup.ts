@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError } from '../../base/errors.ts';
 import { cidrText, type Farm } from '../../farm/config/farm.ts';
-import type { LocalInterface } from '../../farm/edit/init-farm.ts';
+import { assignedAddresses, type LocalInterface } from '../../farm/edit/init-farm.ts';
 import { passingAddress, setLastingAddress } from '../../farm/host/lasting-address.ts';
 import { localCards } from '../../farm/host/local-cards.ts';
 import { failureText } from '../failure-text.ts';
@@ -26,7 +26,7 @@ export async function setUpServer(farm: Farm, agrees: (question: string) => Prom
   const found = card();
   if (!isSet()) {
     // A card that has another address is in use, and may be the one by which somebody is logged in.
-    const isFree = found !== undefined && found.addresses.length === 0 && !found.hasDefaultRoute;
+    const isFree = found !== undefined && assignedAddresses(found).length === 0 && !found.hasDefaultRoute;
     const isGiven =
       isFree &&
       (await agrees(`Give ${name} the address ${cidrText(address)}, now and at every boot?`)) &&

@@ -37,6 +37,14 @@ export interface InitResult {
 /** The server's address if the card has none: the first of these that no other card's network has. Few people use these networks of RFC 1918. */
 const fallbackAddresses = ['10.11.0.1', '172.22.11.1', '192.168.211.1'].map((address): Cidr => ({ address: address as Ipv4, prefix: 24 }));
 
+/** A card gives itself an address of this network when no DHCP server answers, and may have another one after the next boot. RFC 3927 */
+const linkLocal: Cidr = { address: '169.254.0.0' as Ipv4, prefix: 16 };
+
+/** Returns the addresses of a card that somebody has given to it. */
+export function assignedAddresses({ addresses }: LocalInterface): readonly Cidr[] {
+  return addresses.filter(({ address }) => !inNetwork(linkLocal, address));
+}
+
 export const defaultImage = 'debian-13';
 
 /** Throws `farm.exists` if there is a farm in the directory. */
@@ -72,8 +80,7 @@ function chooseInterface(options: InitOptions, local: readonly LocalInterface[],
   if (options.interface !== undefined)
     return local.find(({ name }) => name === options.interface) ?? { name: options.interface, addresses: [], hasDefaultRoute: false };
   // The nodes' switch is most likely on a card that does not lead to the Internet.
-  const spare =
-    local.find(({ hasDefaultRoute, addresses }) => !hasDefaultRoute && addresses.length > 0) ?? local.find(({ hasDefaultRoute }) => !hasDefaultRoute);
+  const spare = local.find((card) => !card.hasDefaultRoute && assignedAddresses(card).length > 0) ?? local.find(({ hasDefaultRoute }) => !hasDefaultRoute);
   const chosen = spare ?? local[0];
   if (chosen === undefined) {
     proposals.push('interface eth0: this machine has no network card besides loopback');
@@ -97,12 +104,13 @@ function chooseAddress(options: InitOptions, chosen: LocalInterface, local: read
     if (address === undefined) throw new FarmError('address.cidr', `"${options.address}" is no address with prefix length`, 'write it as 10.11.0.1/24');
     return address;
   }
-  const [own] = chosen.addresses;
+  const [own] = assignedAddresses(chosen);
   const used = local.flatMap(({ addresses }) => addresses);
   const address = own ?? fallbackAddresses.find((each) => !used.some((other) => inNetwork(other, each.address) || inNetwork(each, other.address)));
   if (address === undefined) throw new FarmError('address.cidr', 'the networks that farm would suggest are in use here', 'name a free one with --address');
   const text = `${address.address}/${address.prefix}`;
-  proposals.push(own === undefined ? `address ${text}: ${chosen.name} has none yet` : `address ${text}: what ${chosen.name} has`);
+  const lack = chosen.addresses.length === 0 ? 'has none yet' : 'has only a link-local one, which does not last';
+  proposals.push(own === undefined ? `address ${text}: ${chosen.name} ${lack}` : `address ${text}: what ${chosen.name} has`);
   return address;
 }
 

@@ -83,6 +83,14 @@ describe('farm init', () => {
     expect(chosen([eth0, { ...eth0, name: 'eth3' }])).toMatch(/^interface eth0: all here have a default route/);
   });
 
+  it('does not take a link-local address, nor prefer a card for it', () => {
+    const eth1 = { name: 'eth1', addresses: [{ address: ipv4('169.254.37.9'), prefix: 16 }], hasDefaultRoute: false };
+    const eth2 = { ...eth1, name: 'eth2', addresses: [...eth1.addresses, { address: ipv4('10.3.0.1'), prefix: 16 }] };
+    const proposals = (cards: Parameters<typeof initFarm>[2]) => initFarm(mkdtempSync(join(tmpdir(), 'farm-test-')), {}, cards).proposals;
+    expect(proposals([eth1])).toContain('address 10.11.0.1/24: eth1 has only a link-local one, which does not last');
+    expect(proposals([eth1, eth2])).toContain('address 10.3.0.1/16: what eth2 has');
+  });
+
   it('can be repeated, and keeps a key that is whole', () => {
     const directory = newFarm();
     const key = join(directory, 'state/key');
