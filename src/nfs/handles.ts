@@ -1,11 +1,12 @@
 // File handles: what a client keeps to name an object. RFC 1094 2.3.3, RFC 1813 2.6 (nfs_fh3).
 // A handle holds all that the server needs to find the object, so handles outlive the server; a MAC keeps anybody else from making one.
 import { createHash } from 'node:crypto';
-import type { ObjectId } from '../tree/tree.ts';
+import type { ObjectId, Tree } from '../tree/tree.ts';
 import { type SipKey, sipHash, sipKey } from './siphash.ts';
 
-// 0        4        8            12         16          24
-// | layout | owner  | generation | object   | MAC       |     24 bytes: NFSv2 handles are exactly 32 (RFC 1094 2.3.3), v3 at most 64.
+// 0        3        4        8            12         16          24
+// | series | layout | owner  | generation | object   | MAC       |
+// 24 bytes: NFSv2 handles are exactly 32 (RFC 1094 2.3.3), v3 at most 64.
 const layout = 2;
 const fieldBytes = 16;
 const macBytes = 8;
@@ -18,6 +19,18 @@ export interface HandleFields {
   /** The generation of the view's tree (`Tree.generation`). */
   readonly generation: number;
   readonly object: ObjectId;
+  /** The series of the object's number (`Tree.seriesOf`). Default 0. */
+  readonly series?: number | undefined;
+}
+
+/** Returns the fields of the handle of an object of a tree. */
+export function fieldsOf(owner: number, tree: Tree, object: ObjectId): HandleFields {
+  return { owner, generation: tree.generation, object, series: tree.seriesOf?.(object) };
+}
+
+/** Returns false if the handle was made for an earlier tree, or for an object that an older copy of the tree does not have. */
+export function isOfTree({ generation, object, series = 0 }: HandleFields, tree: Tree): boolean {
+  return tree.generation === generation && (tree.seriesOf?.(object) ?? 0) === series;
 }
 
 /** Returns the owner that a handle of `handleBytes` claims; the handle is not verified. */
@@ -41,9 +54,10 @@ export class FileHandles {
     this.key = sipKey(createHash('sha256').update(secret).digest().subarray(0, sipKeyBytes));
   }
 
-  encode({ owner, generation, object }: HandleFields): Buffer {
+  encode({ owner, generation, object, series = 0 }: HandleFields): Buffer {
     const handle = Buffer.allocUnsafe(handleBytes);
-    handle.writeUInt32BE(layout, 0);
+    handle.writeUIntBE(series, 0, 3);
+    handle.writeUInt8(layout, 3);
     handle.writeUInt32BE(owner, 4);
     handle.writeUInt32BE(generation, 8);
     handle.writeUInt32BE(object, 12);
@@ -53,11 +67,11 @@ export class FileHandles {
 
   /** Returns the fields of a handle that was made with the same secret, and undefined for any other bytes. */
   decode(handle: Buffer): HandleFields | undefined {
-    if (handle.length !== handleBytes || handle.readUInt32BE(0) !== layout) return undefined;
+    if (handle.length !== handleBytes || handle.readUInt8(3) !== layout) return undefined;
     sipHash(this.key, handle, fieldBytes, mac, 0);
     // The comparison always covers the whole MAC, so that its time does not tell how much of a guess was right.
     const wrong = (mac.readInt32LE(0) ^ handle.readInt32LE(fieldBytes)) | (mac.readInt32LE(4) ^ handle.readInt32LE(fieldBytes + 4));
     if (wrong !== 0) return undefined;
-    return { owner: handle.readUInt32BE(4), generation: handle.readUInt32BE(8), object: handle.readUInt32BE(12) };
+    return { owner: handle.readUInt32BE(4), generation: handle.readUInt32BE(8), object: handle.readUInt32BE(12), series: handle.readUIntBE(0, 3) };
   }
 }

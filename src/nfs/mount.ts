@@ -10,7 +10,7 @@ import { readString, writeBool, writeFixedOpaque, writeList, writeOpaque, writeS
 import type { ObjectId, Tree } from '../tree/tree.ts';
 import { hears } from './access.ts';
 import type { ExportView, NfsEvent, NfsExports } from './exports.ts';
-import type { FileHandles } from './handles.ts';
+import { type FileHandles, fieldsOf } from './handles.ts';
 import { NotReady, whenReady } from './not-ready.ts';
 import { mountPathMax } from './routing.ts';
 import { type Failure, Refusal, statusNumbers, statusOf } from './status.ts';
@@ -96,7 +96,7 @@ function mountPath(state: MountState, mounted: Map<string, Mounted>, result: Mou
   try {
     const view = state.exports.mount(client, path, port);
     if (view === undefined || !hears(view.access, port)) throw new Refusal('ACCES');
-    const handle = state.handles.encode({ owner: view.owner, generation: view.tree.generation, object: mountedDirectory(view) });
+    const handle = state.handles.encode(fieldsOf(view.owner, view.tree, mountedDirectory(view)));
     remember(mounted, { client, path: shortest(path) });
     state.observe({ kind: 'mounted', client, path, owner: view.owner });
     return { encode: (writer) => result.ok(writer, handle) };

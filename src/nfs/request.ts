@@ -9,7 +9,7 @@ import { hears, type User, userOf } from './access.ts';
 import type { FileAttributes, Fsid, Wcc } from './attributes.ts';
 import type { DoneCalls } from './done-calls.ts';
 import type { NfsExports, ServedTree } from './exports.ts';
-import type { FileHandles } from './handles.ts';
+import { type FileHandles, fieldsOf, isOfTree } from './handles.ts';
 import { NotReady } from './not-ready.ts';
 import { type Failure, type Outcome, Refusal, statusOf } from './status.ts';
 import type { WriteVerifier } from './verifier.ts';
@@ -63,7 +63,7 @@ export function openObject(request: Request, handle: Buffer): OpenObject {
   const { owner, generation, object } = fields;
   const { client, port, credential } = request.caller;
   const served = request.state.exports.view(owner, generation, client);
-  if (served === undefined || served.tree.generation !== generation) throw new Refusal('STALE');
+  if (served === undefined || !isOfTree(fields, served.tree)) throw new Refusal('STALE');
   const { tree: common, access, joined, mountedOn } = served;
   refuseUnless(hears(access, port), 'PERM');
   const user = userOf(credential, access);
@@ -85,8 +85,8 @@ export function attributesOf({ tree, fsid }: OpenObject, id: ObjectId): FileAttr
   return { fsid, attributes: tree.attributes(id) };
 }
 
-export function handleOf(request: Request, { fsid }: OpenObject, id: ObjectId): Buffer {
-  return request.state.handles.encode({ owner: fsid.owner, generation: fsid.generation, object: id });
+export function handleOf(request: Request, { fsid, tree }: OpenObject, id: ObjectId): Buffer {
+  return request.state.handles.encode(fieldsOf(fsid.owner, tree, id));
 }
 
 export function asDirectory(object: OpenObject): OpenObject {

@@ -2,7 +2,7 @@
 import type { Ipv4 } from '../base/addresses.ts';
 import { mayRead, mayWrite, userOf } from '../nfs/access.ts';
 import type { NfsExports } from '../nfs/exports.ts';
-import type { FileHandles, HandleFields } from '../nfs/handles.ts';
+import { type FileHandles, type HandleFields, isOfTree } from '../nfs/handles.ts';
 import { bareHandle, filledBytes } from '../nfs/v2/handle.ts';
 import type { Caller } from '../rpc/program.ts';
 import { TreeError } from '../tree/tree.ts';
@@ -19,11 +19,16 @@ export function lockedFields(handles: FileHandles, handle: Buffer): HandleFields
   return handles.decode(handle) ?? (handle.length === filledBytes ? handles.decode(bareHandle(handle)) : undefined);
 }
 
+/** Returns the name by which the lock service knows a file. */
+export function lockedName({ owner, generation, object, series = 0 }: HandleFields): string {
+  return `${owner}/${generation}/${object}${series === 0 ? '' : `/${series}`}`;
+}
+
 export function lockQuestions({ handles, exports, admits }: LockableExports): LockQuestions {
   const viewed = (handle: Buffer, client: Ipv4) => {
     const fields = lockedFields(handles, handle);
     const served = fields === undefined ? undefined : exports.view(fields.owner, fields.generation, client);
-    return fields === undefined || served?.tree.generation !== fields.generation ? undefined : { fields, ...served };
+    return fields === undefined || served === undefined || !isOfTree(fields, served.tree) ? undefined : { fields, ...served };
   };
   const permit = (handle: Buffer, { client, credential }: Caller, exclusive: boolean): ReturnType<LockQuestions['permit']> => {
     const found = viewed(handle, client);
@@ -44,9 +49,7 @@ export function lockQuestions({ handles, exports, admits }: LockableExports): Lo
     admits,
     identify: (handle, client) => {
       const found = viewed(handle, client);
-      if (found === undefined) return undefined;
-      const { owner, generation, object } = found.fields;
-      return `${owner}/${generation}/${object}`;
+      return found === undefined ? undefined : lockedName(found.fields);
     },
     permit,
   };

@@ -3,7 +3,7 @@
 
 /**
  * Number of an object within one tree, from 1 to 2^32 - 1, because NFSv2 and 32-bit programs have no room for more. It survives renames, copy-on-write and
- * restarts. Another object of the same generation gets it only after all other numbers were given.
+ * restarts. Another object of the same generation and series gets it only after all other numbers were given.
  */
 export type ObjectId = number;
 
@@ -131,6 +131,8 @@ export interface Tree {
   readonly forUser?: ((user: TreeUser) => Tree) | undefined;
   /** Number of 32 bits in file handles that tells this tree from others, also from earlier ones of the same owner. */
   readonly generation: number;
+  /** Returns the series of an object's number, for its file handle (number-series.ts). If absent, all numbers are of series 0. */
+  seriesOf?(id: ObjectId): number;
   readonly root: ObjectId;
   attributes(id: ObjectId): Attributes;
   /** Returns the object that has this name in a directory. Throws NOENT if there is none, NOTDIR if `directory` is not a directory. */

@@ -19,7 +19,7 @@ import { handleKey } from '../../src/farm/published/values.ts';
 import { openFarmLocks } from '../../src/farm/roots/locks.ts';
 import { NodeViews } from '../../src/farm/roots/views.ts';
 import { formatMtree, type ManifestEntry } from '../../src/image/formats/mtree.ts';
-import { FileHandles } from '../../src/nfs/handles.ts';
+import { FileHandles, fieldsOf } from '../../src/nfs/handles.ts';
 import { whenReady } from '../../src/nfs/not-ready.ts';
 import { makeSpaces, removeSpaces } from './namespaces.ts';
 
@@ -240,11 +240,7 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     const locks = openFarmLocks(live, live.key, views, (_level, event, fields) => void events.push(`${event} ${fields?.['client']} ${fields?.['why']}`));
     const { tree } = (await whenReady(() => views.mount(ipv4(addresses.n1), '/home', 700))) ?? {};
     if (tree === undefined) throw new Error('/home is not shared');
-    const handle = new FileHandles(handleKey(live.key)).encode({
-      owner: sharedOwner('/home'),
-      generation: tree.generation,
-      object: tree.lookup(tree.root, 'letter'),
-    });
+    const handle = new FileHandles(handleKey(live.key)).encode(fieldsOf(sharedOwner('/home'), tree, tree.lookup(tree.root, 'letter')));
     const lock = { caller: '', handle, ownerHandle: Buffer.alloc(0), svid: 1, offset: 0n, length: 0n };
     const credential = { flavor: 'unix', machine: '', uid: 0, gid: 0, gids: [] } as const;
     const tries = (client: Client) => {

@@ -5,7 +5,7 @@ import { FileHandles } from '../../src/nfs/handles.ts';
 
 const handles = new FileHandles(Buffer.from('one key'));
 const u32 = fc.integer({ min: 0, max: 0xffff_ffff });
-const fields = fc.record({ owner: u32, generation: u32, object: u32 });
+const fields = fc.record({ owner: u32, generation: u32, object: u32, series: fc.nat(0xff_ffff) });
 
 describe('file handles', () => {
   test('a file handle has 24 bytes, for which NFSv2 has room, and never changes', () => {
@@ -46,7 +46,7 @@ describe('file handles', () => {
     for (const object of [1, 40_000]) {
       const handle = handles.encode({ owner: 3, generation: 4, object });
       expect(restarted.encode({ owner: 3, generation: 4, object })).toEqual(handle);
-      expect(restarted.decode(handle)).toEqual({ owner: 3, generation: 4, object });
+      expect(restarted.decode(handle)).toEqual({ owner: 3, generation: 4, object, series: 0 });
     }
   });
 });

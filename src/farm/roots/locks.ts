@@ -3,7 +3,7 @@ import type { Ipv4 } from '../../base/addresses.ts';
 import type { Log } from '../../base/log.ts';
 import type { NfsExports } from '../../nfs/exports.ts';
 import { FileHandles } from '../../nfs/handles.ts';
-import { lockedFields, lockQuestions } from '../../nlm/questions.ts';
+import { lockedFields, lockedName, lockQuestions } from '../../nlm/questions.ts';
 import { type Locks, openLocks } from '../../nlm/server.ts';
 import { locksJournal } from '../config/directory.ts';
 import { firstSharedOwner } from '../config/shared.ts';
@@ -16,8 +16,7 @@ export function openFarmLocks(live: FollowedFarm, key: Buffer, views: NfsExports
   const ownFile = (handle: Buffer, client: Ipv4): string | undefined => {
     const fields = lockedFields(handles, handle);
     if (fields === undefined || fields.owner >= firstSharedOwner) return undefined;
-    const { owner, generation, object } = fields;
-    return live.published.byAddress.get(client)?.id === owner ? `${owner}/${generation}/${object}` : undefined;
+    return live.published.byAddress.get(client)?.id === fields.owner ? lockedName(fields) : undefined;
   };
   const common = lockQuestions({ handles, exports: views, admits: (client) => live.published.byAddress.has(client) });
   const locks = openLocks({

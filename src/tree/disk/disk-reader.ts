@@ -84,6 +84,10 @@ export class DiskReader {
     return this.numbers.generation;
   }
 
+  seriesOf(id: ObjectId): number {
+    return this.numbers.seriesOf(id);
+  }
+
   /** Returns the identity of an object in its file system. Throws STALE if there is no such object. */
   identity(id: ObjectId): Identity {
     return this.numbers.get(id).identity;

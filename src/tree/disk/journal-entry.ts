@@ -1,5 +1,6 @@
 // The entries of the journal that keeps the object numbers of a disk tree (object-numbers.ts), and their reader.
 import { WireError } from '../../base/errors.ts';
+import { isSeries, type SeriesStart } from '../number-series.ts';
 import type { Kind, Name, ObjectId } from '../tree.ts';
 import type { ExactTimes, Identity } from './object.ts';
 import { kinds } from './object-table.ts';
@@ -9,6 +10,8 @@ export type Entry =
   | { readonly start: { readonly generation: number; readonly root: Identity } }
   /** Written when the journal is opened (`false`) and closed (`true`). If the last entry is not a closing one, the process ended in a crash. */
   | { readonly closed: boolean; readonly next: ObjectId }
+  /** An opening, after which the numbers from `next` on belong to `series`. */
+  | ({ readonly closed: false } & SeriesStart)
   | { readonly object: readonly [id: ObjectId, identity: Identity, kind: Kind, parent: ObjectId, name: Name] }
   | { readonly places: readonly [id: ObjectId, places: readonly (readonly [parent: ObjectId, name: Name])[]] }
   | { readonly times: readonly [id: ObjectId, ...nanoseconds: readonly (string | undefined | null)[]] }
@@ -29,9 +32,15 @@ function entryOf(value: object): Entry | undefined {
   if ('times' in value) return timesEntry(value.times);
   if ('gone' in value) return isId(value.gone) ? { gone: value.gone } : undefined;
   if ('root' in value) return typeof value.root === 'string' ? { root: value.root } : undefined;
-  if ('closed' in value && 'next' in value)
-    return typeof value.closed === 'boolean' && isId(value.next) ? { closed: value.closed, next: value.next } : undefined;
+  if ('closed' in value && 'next' in value) return closedEntry(value);
   return 'start' in value ? startEntry(value.start) : undefined;
+}
+
+function closedEntry(value: { readonly closed: unknown; readonly next: unknown }): Entry | undefined {
+  const { closed, next } = value;
+  if (typeof closed !== 'boolean' || !isId(next)) return undefined;
+  if (!('series' in value)) return { closed, next };
+  return !closed && isSeries(value.series) ? { closed, next, series: value.series } : undefined;
 }
 
 function objectEntry(value: unknown): Entry | undefined {

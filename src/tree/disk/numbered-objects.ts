@@ -1,4 +1,5 @@
 // The numbered objects of a disk tree in memory, as the entries of its journal describe them.
+import { NumberSeries } from '../number-series.ts';
 import { type ObjectId, TreeError } from '../tree.ts';
 import { type Entry, timesFrom, timesTexts } from './journal-entry.ts';
 import { type KnownObject, ObjectTable } from './object-table.ts';
@@ -12,6 +13,7 @@ export class NumberedObjects {
   generation = 0;
   readonly objects = new ObjectTable();
   next: ObjectId = firstId;
+  readonly series = new NumberSeries();
 
   get(id: ObjectId): KnownObject {
     const object = this.objects.get(id);
@@ -39,6 +41,7 @@ export class NumberedObjects {
       this.objects.put({ id: rootId, identity: entry.start.root, kind: 'directory', places: [], times: undefined });
     } else {
       this.next = Math.max(this.next, entry.next);
+      if ('series' in entry) this.series.add(entry);
     }
   }
 
@@ -50,6 +53,7 @@ export class NumberedObjects {
   *snapshot(): Iterable<Entry> {
     const root = this.get(rootId).identity;
     yield { start: { generation: this.generation, root } };
+    for (const start of this.series.starts) yield { closed: false, ...start };
     for (const id of this.objects.ids()) {
       const object = this.objects.get(id);
       if (id === rootId || object === undefined) continue; // removed since the snapshot began; a later line of the journal says so

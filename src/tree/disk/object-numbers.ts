@@ -80,7 +80,7 @@ export class ObjectNumbers {
       if (known !== undefined) options.replaced();
       numbers.begin(root);
     } else {
-      journal.append({ closed: false, next: state.next });
+      journal.append({ closed: false, ...state.series.begin(state.next) });
     }
     return numbers;
   }
@@ -94,6 +94,10 @@ export class ObjectNumbers {
 
   get generation(): number {
     return this.state.generation;
+  }
+
+  seriesOf(id: ObjectId): number {
+    return this.state.series.of(id);
   }
 
   get count(): number {

@@ -32,8 +32,10 @@ function* renumbered(entries: Iterable<Entry>, identities: ReadonlyMap<Identity,
       const { generation, root } = entry.start;
       yield { start: { generation, root: identities.get(root) ?? root } };
     } else if ('root' in entry) yield { root: identities.get(entry.root) ?? entry.root };
-    else if ('closed' in entry) next = Math.max(next, entry.next);
-    else yield entry;
+    else if ('closed' in entry) {
+      next = Math.max(next, entry.next);
+      if ('series' in entry) yield entry;
+    } else yield entry;
   }
   yield { closed: false, next: Math.min(next + lostMax, lastId + 1) };
 }

@@ -27,6 +27,10 @@ class TaggedDiskTree implements Tree {
     return this.disk.generation;
   }
 
+  seriesOf(id: ObjectId): number {
+    return this.disk.seriesOf(id);
+  }
+
   get root(): ObjectId {
     return this.disk.root;
   }

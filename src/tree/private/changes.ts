@@ -1,6 +1,7 @@
 // The changes that the journal of a private tree records, and their reader. docs/decisions/private-tree.md
 
 import { WireError } from '../../base/errors.ts';
+import { isSeries } from '../number-series.ts';
 import type { Attributes, Kind, Name, ObjectId, Timestamp } from '../tree.ts';
 import { areDeltas, fileColumns, unsignedColumns } from './rows.ts';
 
@@ -31,7 +32,8 @@ export type Change =
   | { readonly written: ObjectId }
   /** Removes an object that has no name any more. */
   | { readonly drop: ObjectId; readonly path?: string }
-  | { readonly start: { readonly version: string; readonly epoch: number; readonly next: number } };
+  /** With `series`, the numbers from `next` on belong to that series. */
+  | { readonly start: { readonly version: string; readonly epoch: number; readonly next: number; readonly series?: number } };
 
 /** Reads an entry of the journal. Throws `WireError` if it is not a list of changes. A journal can have millions of changes, so this makes no other objects. */
 export function readChanges(entry: unknown): readonly Change[] {
@@ -72,7 +74,7 @@ function areNames([directory, names, ids, cookies]: readonly unknown[]): boolean
 
 function isStart(value: unknown): boolean {
   if (typeof value !== 'object' || value === null || !('version' in value && 'epoch' in value && 'next' in value)) return false;
-  return typeof value.version === 'string' && isWhole(value.epoch) && isWhole(value.next);
+  return typeof value.version === 'string' && isWhole(value.epoch) && isWhole(value.next) && (!('series' in value) || isSeries(value.series));
 }
 
 /** Returns true for an object with all values that have to be there, and no wrong one. */

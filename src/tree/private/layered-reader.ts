@@ -55,6 +55,10 @@ export class LayeredReader {
     return this.base.root;
   }
 
+  seriesOf(id: ObjectId): number {
+    return this.store.seriesOf(id);
+  }
+
   attributes(id: ObjectId): Attributes {
     return this.store.object(id) ?? this.baseObject(id);
   }

@@ -2,6 +2,7 @@
 
 import { firstPrivateId } from '../base.ts';
 import { NumberMap } from '../large-maps.ts';
+import { NumberSeries } from '../number-series.ts';
 import type { Name, ObjectId } from '../tree.ts';
 import type { Change, PrivateObject } from './changes.ts';
 import { LeftOpen } from './left-open.ts';
@@ -46,6 +47,7 @@ export class PrivateState {
   readonly written = new NumberMap<true>();
   start: { readonly version: string; readonly epoch: number } | undefined;
   readonly ids = new NewNumbers();
+  series = new NumberSeries();
   /** The next number for a content: the name of a file, which may be of any size. */
   nextContent: number = firstPrivateId;
   /** The next number for the cookie of a name: larger than all others. */
@@ -75,8 +77,10 @@ export class PrivateState {
     } else if ('names' in change) {
       this.setNames(...change.names);
     } else {
-      this.start = change.start;
-      this.ids.used(change.start.next - 1);
+      const { version, epoch, next, series } = change.start;
+      this.start = { version, epoch };
+      this.ids.used(next - 1);
+      if (series !== undefined) this.series.add({ next, series });
     }
     return undefined;
   }

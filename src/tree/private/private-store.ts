@@ -29,6 +29,8 @@ export class PrivateStore {
   /** The store is being adapted to another base, and must not be changed. */
   isAdapting = false;
   readonly unused = new UnusedContents();
+  /** The start of this opening's series, until it is in the journal. It goes with the first change, so that reading writes nothing. */
+  private unrecorded: readonly Change[] = [];
 
   private constructor(base: Base, client: TagClient, journal: StateJournal, contents: Contents) {
     this.currentBase = base;
@@ -41,6 +43,7 @@ export class PrivateStore {
     this.state.start = { version: base.version, epoch: this.epoch };
     if (start === undefined) journal.record([{ start: { ...this.state.start, next: this.state.ids.unused } }]);
     else if (start.version !== base.version) journal.fallBehind();
+    if (start !== undefined) this.unrecorded = [{ start: { ...this.state.start, ...this.state.series.begin(this.state.ids.unused) } }];
   }
 
   /**
@@ -137,6 +140,10 @@ export class PrivateStore {
     return this.state.ids.next(this.state.objects);
   }
 
+  seriesOf(id: ObjectId): number {
+    return this.state.series.of(id);
+  }
+
   newContent(): number {
     return this.state.nextContent++;
   }
@@ -153,13 +160,14 @@ export class PrivateStore {
   /** Writes `changes` to the journal as one entry and applies them. Sizes and times of written files go before, if `writtenMax` have gathered. */
   commit(changes: readonly Change[], writtenMax = writtenAtOnce): void {
     const settled = this.state.written.size >= writtenMax ? writtenFiles(this.state) : [];
-    const recorded = [...settled, ...changes.map((change) => withPath(change, this.currentBase))];
+    const recorded = [...this.unrecorded, ...settled, ...changes.map((change) => withPath(change, this.currentBase))];
     try {
       this.journal.append(recorded);
     } catch (error) {
       this.discard(changes);
       throw ioError(error);
     }
+    this.unrecorded = [];
     for (const change of recorded) this.release(this.state.apply(change));
     this.journal.shorten();
   }

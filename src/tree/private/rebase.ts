@@ -44,6 +44,7 @@ class Move {
     this.from = from;
     this.base = base;
     this.to.start = from.start;
+    this.to.series = from.series;
     this.to.nextContent = from.nextContent;
     this.to.nextCookie = from.nextCookie;
     this.to.ids.used(from.ids.unused - 1);

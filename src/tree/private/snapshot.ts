@@ -9,7 +9,8 @@ const filesInChange = 64;
 
 /** Yields entries of a journal that lead to `state`. The state may change between two entries, if these changes follow the last one. */
 export function* snapshot(state: PrivateState): Iterable<readonly Change[]> {
-  if (state.start !== undefined) yield [{ start: { ...state.start, next: state.ids.unused } }];
+  const { start } = state;
+  if (start !== undefined) yield [...state.series.starts, { next: state.ids.unused }].map((numbers) => ({ start: { ...start, ...numbers } }));
   for (const drop of state.dropped) yield [{ drop, ...pathOf(state, drop) }];
   for (const change of puts(state, state.objects.values())) yield [change];
   for (const written of state.written.keys()) yield [{ written }];

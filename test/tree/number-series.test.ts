@@ -1,0 +1,106 @@
+// File handles when an older copy of a tree's state is served, and after restarts.
+import { cpSync, mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { atOnce } from '../../src/base/steps.ts';
+import { fieldsOf, type HandleFields, isOfTree } from '../../src/nfs/handles.ts';
+import { NumberedObjects } from '../../src/tree/disk/numbered-objects.ts';
+import { openDiskTree } from '../../src/tree/disk/open-disk-tree.ts';
+import { renumber } from '../../src/tree/disk/renumber.ts';
+import { OpenFiles } from '../../src/tree/open-files.ts';
+import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
+import { PrivateStore } from '../../src/tree/private/private-store.ts';
+import { skipNumbers } from '../../src/tree/private/skip-numbers.ts';
+import type { Tree } from '../../src/tree/tree.ts';
+import { isRoot } from './disk/world.ts';
+import { client, temporaryDirectory, testDisk, testImage } from './fixtures.ts';
+
+const base = testImage('test/000000000001', { 'etc/': '' });
+const clock = { now: () => Date.now() };
+
+function openPrivate(top: string, over = base) {
+  const store = atOnce(PrivateStore.opening(join(top, 'state'), over, client));
+  return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock, disk: testDisk() }), close: () => store.close() };
+}
+
+function openShared(top: string) {
+  mkdirSync(join(top, 'files'), { recursive: true });
+  const tree = openDiskTree({ directory: join(top, 'files'), state: join(top, 'state'), clock, unprivileged: !isRoot });
+  return { tree, close: () => tree.close() };
+}
+
+const make = (tree: Tree, name: string) => fieldsOf(1, tree, tree.create(tree.root, name, { kind: 'file' }, {}));
+const find = (tree: Tree, name: string) => fieldsOf(1, tree, tree.lookup(tree.root, name));
+
+describe.each([
+  ['a private tree', openPrivate],
+  ['a shared path', openShared],
+])('%s', (_, open) => {
+  async function makeInOneRun(top: string, name: string): Promise<HandleFields> {
+    const { tree, close } = open(top);
+    const made = make(tree, name);
+    await close();
+    return made;
+  }
+
+  it('refuses the handle of a file that was made after the copy that is served', async () => {
+    const top = temporaryDirectory();
+    const before = [await makeInOneRun(top, 'first'), await makeInOneRun(top, 'second')];
+    cpSync(join(top, 'state'), join(top, 'copy'), { recursive: true });
+    const lost = await makeInOneRun(top, 'lost');
+    rmSync(join(top, 'state'), { recursive: true });
+    cpSync(join(top, 'copy'), join(top, 'state'), { recursive: true });
+    const { tree, close } = open(top);
+    expect(make(tree, 'other').object).toBe(lost.object);
+    expect(isOfTree(lost, tree)).toBe(false);
+    expect([find(tree, 'first'), find(tree, 'second')]).toEqual(before);
+    await close();
+  });
+
+  it('keeps handles after a crash', async () => {
+    const top = temporaryDirectory();
+    await makeInOneRun(top, 'first');
+    const crashed = open(top);
+    const made = make(crashed.tree, 'second');
+    await crashed.tree.stable();
+    const { tree, close } = open(top);
+    expect(find(tree, 'second')).toEqual(made);
+    await Promise.all([crashed.close(), close()]);
+  });
+});
+
+it('a private tree keeps its series in a rewritten journal, and after a restore', async () => {
+  const top = temporaryDirectory();
+  await openPrivate(top).close();
+  const second = openPrivate(top);
+  const { object, series } = make(second.tree, 'file');
+  await second.close();
+  const third = openPrivate(top, testImage('test/000000000002', { 'lib/': '' }));
+  await third.store.catchUp();
+  await third.close();
+  await skipNumbers(join(top, 'state'));
+  const last = openPrivate(top);
+  expect(last.tree.seriesOf(object)).toBe(series);
+  await last.close();
+});
+
+it('a shared path keeps its series after a restore', async () => {
+  const top = temporaryDirectory();
+  await openShared(top).close();
+  const second = openShared(top);
+  const made = make(second.tree, 'file');
+  const identity = second.tree.identity(made.object);
+  await second.close();
+  await renumber(join(top, 'state'), new Map([[identity, identity]]));
+  const last = openShared(top);
+  expect(find(last.tree, 'file')).toEqual(made);
+  await last.close();
+});
+
+it('a shared path keeps its series in a rewritten journal', () => {
+  const [state, copy] = [new NumberedObjects(), new NumberedObjects()];
+  state.replay({ start: { generation: 1, root: '2.0' } });
+  for (const [next, series] of [20, 30, 30].map((first, index) => [first, index + 1] as const)) state.replay({ closed: false, next, series });
+  for (const entry of state.snapshot()) copy.replay(entry);
+  expect([19, 20, 29, 30, 31].map((id) => copy.series.of(id))).toEqual([0, 1, 1, 3, 3]);
+});
