@@ -1,8 +1,8 @@
 // Makes a backup of a farm while its nodes work. First come the files that nodes share, one by one; then everything else, as it is at one moment.
-import { existsSync, lstatSync, readdirSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, lstatSync, readdirSync, realpathSync, rmSync } from 'node:fs';
+import { join, relative } from 'node:path';
 import type { Clock } from '../base/clock.ts';
-import { FarmError, WireError } from '../base/errors.ts';
+import { FarmError, systemCode, WireError } from '../base/errors.ts';
 import { amount, type Fields, fields, perhaps, readJson, text, texts, whole } from '../base/fields.ts';
 import { makeOwnedDirectory } from '../base/owner.ts';
 import { checkpointsPath } from '../cluster/server-messages/jobs.ts';
@@ -14,7 +14,8 @@ import { privateTrees } from '../farm/roots/private-directories.ts';
 import { byServerOrHere } from '../farm/roots/server-lock.ts';
 import type { OnProgress } from '../image/progress.ts';
 import { type Frozen, freeze, thaw } from './frozen-paths.ts';
-import { noteBackup } from './last-backup.ts';
+import { noteBackup, usedPlaces } from './last-backup.ts';
+import { isWithin, type Link, linksOf, targetsBelow } from './linked-parts.ts';
 import { filesOfTag, filesTag, momentTag, openOrMake, type Snapshot } from './repository.ts';
 import { type Repository, restic, someUnread } from './restic.ts';
 import { objectsBelow, readSeen, stayed, writeSeen } from './seen-files.ts';
@@ -22,12 +23,14 @@ import { objectsBelow, readSeen, stayed, writeSeen } from './seen-files.ts';
 export interface BackupTerms {
   readonly farm: Pick<Farm, 'directory' | 'name' | 'profiles'>;
   readonly repository: Repository;
+  /** True if a new repository may be made in a place whose backups are gone. */
+  readonly init: boolean;
   readonly clock: Clock;
   readonly onProgress: OnProgress;
   readonly signal?: AbortSignal;
 }
 
-export interface BackupReport {
+interface Stored {
   readonly id: string;
   /** Bytes that were new, and bytes of all files. */
   readonly addedBytes: number;
@@ -37,6 +40,11 @@ export interface BackupReport {
   readonly changed: readonly string[];
   /** Paths that could not be read, with the reason. */
   readonly unread: readonly string[];
+}
+
+export interface BackupReport extends Stored {
+  /** Symlinks that lead out of the farm, and whose targets are not in the backup. */
+  readonly keptLinks: readonly Link[];
 }
 
 /** Directories of the farm that many nodes read or write at any time. No moment could be held that long. */
@@ -59,19 +67,25 @@ export async function backUp(terms: BackupTerms): Promise<BackupReport> {
   const holder = takeLock(lock);
   if (holder !== undefined) throw new FarmError('backup.running', `${holder} is making a backup of this farm`, 'wait until it has ended');
   try {
-    const earlier = await openOrMake(repository, farm.name, signal);
-    const files = await backUpFiles(terms, earlier);
-    const moment = await backUpMoment(terms, earlier, files?.id);
-    noteBackup(farm.directory, { id: moment.id, time: terms.clock.now(), to: repository.location });
+    const mayMake = terms.init || !usedPlaces(farm.directory).includes(repository.location);
+    const earlier = await openOrMake(repository, farm.name, mayMake, signal);
+    const links = linksOf(farm);
+    const followed = links.filter(({ kind }) => kind === 'followed');
+    const files = await backUpFiles(terms, earlier, followed);
+    const moment = await backUpMoment(terms, earlier, followed, files?.id);
     const parts = files === undefined ? [moment] : [files, moment];
-    const sum = (of: (part: BackupReport) => number): number => parts.reduce((total, part) => total + of(part), 0);
+    const broken = links.filter(({ kind }) => kind === 'broken').map(({ path, target }) => `${path}: a symlink to ${target}, which is missing`);
+    const unread = [...broken, ...parts.flatMap((part) => part.unread)];
+    noteBackup(farm.directory, { id: moment.id, time: terms.clock.now(), to: repository.location }, unread.length === 0);
+    const sum = (of: (part: Stored) => number): number => parts.reduce((total, part) => total + of(part), 0);
     return {
       id: moment.id,
       addedBytes: sum(({ addedBytes }) => addedBytes),
       totalBytes: sum(({ totalBytes }) => totalBytes),
       files: sum((part) => part.files),
       changed: parts.flatMap(({ changed }) => changed),
-      unread: parts.flatMap(({ unread }) => unread),
+      unread,
+      keptLinks: links.filter(({ kind }) => kind === 'kept'),
     };
   } finally {
     rmSync(lock, { force: true });
@@ -79,7 +93,7 @@ export async function backUp(terms: BackupTerms): Promise<BackupReport> {
 }
 
 /** Stores images, shared paths and uploads. Notes which objects the shared paths had. */
-async function backUpFiles(terms: BackupTerms, earlier: readonly Snapshot[]): Promise<BackupReport | undefined> {
+async function backUpFiles(terms: BackupTerms, earlier: readonly Snapshot[], links: readonly Link[]): Promise<Stored | undefined> {
   const { directory } = terms.farm;
   const entries = sharedEntries.filter((entry) => existsSync(join(directory, entry)));
   const seen = join(backupDirectory(directory), seenFile);
@@ -90,12 +104,14 @@ async function backUpFiles(terms: BackupTerms, earlier: readonly Snapshot[]): Pr
   try {
     const top = allSharedDirectory(directory);
     const before = `${seen}.before`;
-    writeSeen(before, objectsBelow(top, frozen));
+    const linked = links.filter(({ path }) => isWithin(path, 'shared')).map(({ path, target }) => ({ directory: join(directory, path), view: target }));
+    const views = [...linked, ...frozen];
+    writeSeen(before, objectsBelow(top, views));
     const excluded = [join(sharedDirectory(directory, checkpointsPath), '*'), join(directory, 'images', '*', '.build-*')];
-    const report = await store(terms, { entries, excluded, tags: [filesTag], earlier, frozen, step: 'store images and shared files' });
+    const report = await store(terms, { entries, links, excluded, tags: [filesTag], earlier, frozen, step: 'store images and shared files' });
     const changed: string[] = [];
     const note = (path: string): void => void changed.push(join('shared', Buffer.from(path, 'latin1').toString()));
-    writeSeen(seen, stayed(readSeen(before), objectsBelow(top, frozen), note));
+    writeSeen(seen, stayed(readSeen(before), objectsBelow(top, views), note));
     rmSync(before);
     return { ...report, changed: [...new Set([...changed, ...report.changed])] };
   } finally {
@@ -104,7 +120,7 @@ async function backUpFiles(terms: BackupTerms, earlier: readonly Snapshot[]): Pr
 }
 
 /** Stores everything else as it is at one moment: farm.yaml, overlays, state, and what each node has written. */
-async function backUpMoment(terms: BackupTerms, earlier: readonly Snapshot[], files: string | undefined): Promise<BackupReport> {
+async function backUpMoment(terms: BackupTerms, earlier: readonly Snapshot[], links: readonly Link[], files: string | undefined): Promise<Stored> {
   const { directory } = terms.farm;
   const held = heldDirectory(directory);
   const entries = readdirSync(directory).filter((entry) => !sharedEntries.includes(entry) && entry !== '.lab' && !entry.startsWith('farm.yaml.lock'));
@@ -112,9 +128,10 @@ async function backUpMoment(terms: BackupTerms, earlier: readonly Snapshot[], fi
   const own = backupDirectory(directory);
   const excluded = [
     ...['control.sock', 'page.sock', 'page-tokens', 'nfs-*.sock', 'nfs-*.done', 'private/*/journal', 'private/.wiped-*'].map((path) => join(state, path)),
+    join(state, 'private', '.farm-restore-*'),
     // The batch queue makes these anew when it starts.
     ...['batch/bin', 'batch/run', 'state/batch/lock', 'state/batch/troubles.json'].map((path) => join(directory, path)),
-    ...['cache', 'lock', 'holder', 'last'].map((name) => join(own, name)),
+    ...['cache', 'lock', 'holder', 'last', 'incomplete', 'places'].map((name) => join(own, name)),
   ];
   rmSync(held, { recursive: true, force: true });
   makeOwnedDirectory(held, 0o700); // a server of another user puts its journals there
@@ -125,7 +142,7 @@ async function backUpMoment(terms: BackupTerms, earlier: readonly Snapshot[], fi
     await byServerOrHere(directory, { path: holdPath, body: '', here, meanwhile: 'a backup begins' }, terms.clock);
     holdOtherState(directory);
     const tags = [momentTag, ...(files === undefined ? [] : [filesOfTag(files)])];
-    return await store(terms, { entries, excluded, tags, earlier, step: 'store what nodes have written' });
+    return await store(terms, { entries, links, excluded, tags, earlier, step: 'store what nodes have written' });
   } finally {
     rmSync(backupHolder(directory), { force: true });
     rmSync(held, { recursive: true, force: true });
@@ -135,6 +152,8 @@ async function backUpMoment(terms: BackupTerms, earlier: readonly Snapshot[], fi
 interface Part {
   /** Names in the farm's directory. */
   readonly entries: readonly string[];
+  /** Symlinks that are stored as the directories that they lead to, if they are among or below the entries. */
+  readonly links: readonly Link[];
   /** Absolute patterns of paths that are left out; only `*` after the farm's directory is special. */
   readonly excluded: readonly string[];
   readonly tags: readonly string[];
@@ -145,17 +164,22 @@ interface Part {
 
 async function store(
   { farm, repository, onProgress, signal }: BackupTerms,
-  { entries, excluded, tags, earlier, frozen = [], step }: Part,
-): Promise<BackupReport> {
+  { entries, links, excluded, tags, earlier, frozen = [], step }: Part,
+): Promise<Stored> {
   const { directory, name } = farm;
   const parent = earlier.findLast((snapshot) => snapshot.tags.includes(tags[0] ?? ''));
   const escaped = (pattern: string): string => directory.replace(/[\\*?[]/g, '\\$&') + pattern.slice(directory.length);
+  const followed = links.filter(({ path }) => entries.some((entry) => isWithin(path, entry)));
+  const ownPaths = followed.flatMap((link) => repositoryBelow(link, repository));
+  const patterns = [...excluded, ...ownPaths.map((path) => join(directory, path.replace(/[\\*?[]/g, '\\$&')))];
+  // Some versions of restic store a target even if a pattern excludes it.
+  const isExcluded = (path: string): boolean => ownPaths.includes(path) || excluded.some((pattern) => matches(path, relative(directory, pattern)));
   const args = [
     ...['backup', '--json', '--host', name],
     ...(parent === undefined ? [] : ['--parent', parent.id]),
     ...tags.flatMap((tag) => ['--tag', tag]),
-    ...excluded.flatMap((pattern) => ['--exclude', escaped(pattern)]),
-    ...['--', ...entries],
+    ...patterns.flatMap((pattern) => ['--exclude', escaped(pattern)]),
+    ...['--', ...entries, ...followed.flatMap((link) => targetsBelow(link, isExcluded))],
   ];
   let summary: Fields | undefined;
   const told = (message: Fields): void => {
@@ -163,18 +187,41 @@ async function store(
     else onProgress(step, perhaps(message, 'current_files', (from, field) => texts(from, field, 1000))?.[0], perhaps(message, 'percent_done', amount));
   };
   onProgress(step);
-  const { complaints } = await restic(repository, args, { cwd: directory, frozen, signal, told }, { status: someUnread });
+  const { status, complaints } = await restic(repository, args, { cwd: directory, frozen, signal, told }, { status: someUnread });
   if (summary === undefined) throw new FarmError('backup.failed', 'restic has not said what it stored', 'is it another program of this name? restic version');
   const faults = complaints.flatMap((line) => faultIn(line, directory));
-  const isThere = ({ path }: Fault): boolean => lstatSync(join(directory, path), { throwIfNoEntry: false }) !== undefined;
+  const isThere = ({ path }: Fault): boolean => !isGone(join(directory, path));
+  const unnamed = status === someUnread && faults.length === 0 ? [`restic does not name them: ${complaints.slice(-3).join('; ')}`] : [];
   return {
     id: text(summary, 'snapshot_id'),
     addedBytes: whole(summary, 'data_added'),
     totalBytes: whole(summary, 'total_bytes_processed'),
     files: whole(summary, 'total_files_processed'),
     changed: faults.filter((fault) => !isThere(fault) && fault.path.startsWith('shared/')).map(({ path }) => path),
-    unread: faults.filter(isThere).map(({ path, why }) => `${path}: ${why}`),
+    unread: [...faults.filter(isThere).map(({ path, why }) => `${path}: ${why}`), ...unnamed],
   };
+}
+
+/** Returns true if a path fits a pattern in which `*` stands for a part of one name. */
+function matches(path: string, pattern: string): boolean {
+  const source = pattern.replace(/[^\w*/]/g, '\\$&').replaceAll('*', '[^/]*');
+  return new RegExp(`^${source}$`).test(path);
+}
+
+/** Returns the path of the repository from the farm's directory, if it lies where this symlink leads. A backup must not contain itself. */
+function repositoryBelow({ path, target }: Link, { location }: Repository): readonly string[] {
+  if (!location.startsWith('local:')) return [];
+  const real = realpathSync(location.slice('local:'.length));
+  return isWithin(real, target) ? [join(path, relative(target, real))] : [];
+}
+
+/** Returns true if a path that restic names is known to be gone. restic garbles names that are not UTF-8, so those cannot be looked up. */
+function isGone(path: string): boolean {
+  try {
+    return !path.includes('\uFFFD') && lstatSync(path, { throwIfNoEntry: false }) === undefined;
+  } catch (error) {
+    return systemCode(error) === 'ENOTDIR'; // Any other error makes the file count as unread.
+  }
 }
 
 interface Fault {

@@ -1,5 +1,5 @@
 // Freezes shared paths while a backup reads them, where their file system has snapshots: btrfs-subvolume(8).
-import { existsSync, readFileSync, statfsSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
@@ -25,11 +25,12 @@ export async function freeze(directories: readonly string[]): Promise<readonly F
   const frozen: Frozen[] = [];
   for (const directory of [...new Set(directories)].sort()) {
     if (!existsSync(directory) || frozen.some((above) => directory.startsWith(`${above.directory}/`))) continue;
-    const subvolume = subvolumeOf(directory);
-    if (subvolume === undefined || hasMountsBelow(directory)) continue;
+    const real = realpathSync(directory);
+    const subvolume = subvolumeOf(real);
+    if (subvolume === undefined || hasMountsBelow(real)) continue;
     await thaw([{ directory, view: '' }]); // an earlier backup may have been killed
     const snapshot = join(directory, snapshotName);
-    const one = { directory, view: join(snapshot, relative(subvolume, directory)) };
+    const one = { directory, view: join(snapshot, relative(subvolume, real)) };
     if (!(await isDone(['subvolume', 'snapshot', '-r', subvolume, snapshot]))) continue;
     const others = await run('find', [one.view, '-inum', String(otherSubvolumeInode), '-print', '-quit']);
     if (others.length > 0) await thaw([one]);

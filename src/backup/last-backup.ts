@@ -1,5 +1,5 @@
-// Notes the last good backup in state/backup/last, and judges its age for `farm doctor`.
-import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+// Notes in state/backup where backups went and how the last one ended, and judges that for `farm doctor`.
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { WireError } from '../base/errors.ts';
 import { fields, readJson, text, whole } from '../base/fields.ts';
@@ -22,11 +22,34 @@ function lastFile(directory: string): string {
   return join(backupDirectory(directory), 'last');
 }
 
-export function noteBackup(directory: string, last: LastBackup): void {
-  const path = lastFile(directory);
-  writeFileSync(`${path}.new`, JSON.stringify(last), { mode: 0o600 });
+/** The file that exists while the latest backup lacks files. */
+function incompleteFile(directory: string): string {
+  return join(backupDirectory(directory), 'incomplete');
+}
+
+/** The file with the places that this farm has made backups in, one a line. */
+function placesFile(directory: string): string {
+  return join(backupDirectory(directory), 'places');
+}
+
+function writeNote(directory: string, path: string, note: string): void {
+  writeFileSync(`${path}.new`, note, { mode: 0o600 });
   giveToOwner(`${path}.new`, backupDirectory(directory));
   renameSync(`${path}.new`, path);
+}
+
+/** Notes a backup. Only one that has all files counts as the last good one. */
+export function noteBackup(directory: string, last: LastBackup, isComplete: boolean): void {
+  writeNote(directory, placesFile(directory), [...new Set([...usedPlaces(directory), last.to])].join('\n'));
+  writeNote(directory, isComplete ? lastFile(directory) : incompleteFile(directory), JSON.stringify(last));
+  if (isComplete) rmSync(incompleteFile(directory), { force: true });
+}
+
+/** Returns the places in which this farm has made backups. */
+export function usedPlaces(directory: string): readonly string[] {
+  const places = existsSync(placesFile(directory)) ? readFileSync(placesFile(directory), 'utf8').split('\n') : [];
+  const last = lastBackup(directory);
+  return last === undefined ? places : [...places, last.to];
 }
 
 function lastBackup(directory: string): LastBackup | undefined {
@@ -47,6 +70,9 @@ export function backupFindings(directory: string, now: number): readonly Finding
   const check = 'backup';
   const last = lastBackup(directory);
   const remedy = 'farm backup; a timer does it each day: farm unit --backup';
+  if (existsSync(incompleteFile(directory))) {
+    return [{ check, state: 'warn', says: 'the last one lacks files that could not be read', remedy: 'run as root: farm backup; it names them' }];
+  }
   if (last === undefined) {
     const isPrecious = existsSync(allSharedDirectory(directory)) || privateTrees(directory).length > 0;
     return isPrecious ? [{ check, state: 'warn', says: 'there is none: what nodes write is on this disk alone', remedy }] : [];

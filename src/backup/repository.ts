@@ -1,18 +1,21 @@
 // Finds the place of a farm's backups, makes it with its password, and lists the backups there.
 import { randomBytes } from 'node:crypto';
 import { existsSync, realpathSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import { type Fields, fields, list, perhaps, readJson, text, texts } from '../base/fields.ts';
 import { giveToOwner } from '../base/owner.ts';
 import { backupDirectory } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
+import { isWithin } from './linked-parts.ts';
 import { isMissing, type Repository, restic } from './restic.ts';
 
 /** The beginning of a place that is no directory of this machine: the backends of restic. */
 const remote = /^(sftp|rest|s3|b2|azure|gs|swift|rclone):/;
-/** A place as scp and rsync write it. */
-const byScp = /^[^/:]+@[^/:]+:/;
+/** A place as scp and rsync write it: `HOST:DIR` or `USER@HOST:DIR`. As for them, a colon before the first slash makes a place remote. */
+const byScp = /^([^/:]+@)?\w[\w.-]*:(?!:|\/\/)/;
+/** Other ways to name another machine, which restic does not know: URLs, modules of an rsync daemon, and Windows shares. */
+const otherRemote = /^([^/]*:|\\\\)/;
 
 /** A backup has two snapshots of restic: `files` of what all nodes share, and then the moment of the farm's own state, which completes the backup. */
 export const momentTag = 'farm';
@@ -35,10 +38,17 @@ export interface Backup extends Snapshot {
   readonly files: string | undefined;
 }
 
-/** Returns the place `to` in the form of restic. Directories are relative to `from`. */
+/** Returns the place `to` in the form of restic. Directories are relative to `from`. Throws `backup.place`. */
 export function locationOf(to: string, from: string): string {
   if (remote.test(to)) return to;
-  return byScp.test(to) ? `sftp:${to}` : `local:${resolve(from, to.replace(/^local:/, ''))}`;
+  if (to.startsWith('local:')) return `local:${resolve(from, to.slice('local:'.length))}`;
+  if (byScp.test(to)) return `sftp:${to}`;
+  const [, server] = /^\/(\/[^/]+)/.exec(to) ?? [];
+  if (otherRemote.test(to) || (server !== undefined && !existsSync(server))) {
+    const hint = 'write sftp:USER@HOST:/DIR, or mount the share and name its directory; a local directory with a colon begins with ./';
+    throw new FarmError('backup.place', `${to} names another machine in a way that restic does not know`, hint);
+  }
+  return `local:${resolve(from, to)}`;
 }
 
 /** Returns the place of a farm's backups: `to`, or the one in farm.yaml. Throws `backup.nowhere` and `backup.inside`. */
@@ -57,12 +67,11 @@ export function repositoryOf({ directory, backup }: Pick<Farm, 'directory' | 'ba
 
 /** Makes a directory that a command names absolute; leaves other places as they are. */
 export function resolvedHere(to: string): string {
-  return remote.test(to) || byScp.test(to) ? to : resolve(to);
+  return locationOf(to, process.cwd()).replace(/^local:/, '');
 }
 
 function isInside(path: string, directory: string): boolean {
-  const [inner, outer] = [truePath(path), truePath(directory)];
-  return !relative(outer, inner).startsWith('..');
+  return isWithin(truePath(path), truePath(directory));
 }
 
 /** Returns the path without symlinks, also of a directory that does not exist yet. */
@@ -78,12 +87,16 @@ export function makePassword(path: string): boolean {
   return true;
 }
 
-/** Returns the snapshots of a farm as `snapshots` does, and makes the place of the backups if there is none. */
-export async function openOrMake(repository: Repository, farm: string, signal?: AbortSignal): Promise<readonly Snapshot[]> {
+/** Returns the snapshots of a farm as `snapshots` does, and makes the place of the backups if there is none and `mayMake` allows it. */
+export async function openOrMake(repository: Repository, farm: string, mayMake: boolean, signal?: AbortSignal): Promise<readonly Snapshot[]> {
   try {
     return await snapshots(repository, farm, signal);
   } catch (error) {
     if (!isMissing(error)) throw error;
+    if (!mayMake) {
+      const hint = 'mount its disk; to begin anew there, such as on a new disk, add --init';
+      throw new FarmError('backup.missing', `there are no backups in ${repository.location}, but this farm has made some there`, hint, error);
+    }
     await restic(repository, ['init', '--quiet'], { signal });
     return [];
   }

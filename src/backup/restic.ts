@@ -33,6 +33,7 @@ interface Tolerated {
 }
 
 interface ResticEnd {
+  readonly status: number;
   /** The lines of stdout that `told` and `said` did not get. */
   readonly text: string;
   /** The lines of stderr. */
@@ -95,7 +96,7 @@ async function runRestic(
   signal?.throwIfAborted();
   const isTolerated = status === tolerated.status || complaints.some((line) => tolerated.complaint?.test(line) === true);
   if (status !== 0 && !isTolerated) throw failure(location, complaints, args);
-  return { text: text.join('\n'), complaints };
+  return { status, text: text.join('\n'), complaints };
 }
 
 /** Mounts pairs of directories over each other. */

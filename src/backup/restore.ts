@@ -1,15 +1,22 @@
 // Restores a farm from its backups: the whole, what one node has written, or one path.
-import { chownSync, existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { chownSync, existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { Clock } from '../base/clock.ts';
 import { FarmError, WireError } from '../base/errors.ts';
 import { fields, readJson, text } from '../base/fields.ts';
+import { syncDirectory } from '../base/journal.ts';
 import { makeDirectory } from '../base/make-directory.ts';
+import { makeOwnedDirectory } from '../base/owner.ts';
 import { configFile, heldDirectory, privateDirectory, stateDirectory } from '../farm/config/directory.ts';
-import { wipePrivate } from '../farm/roots/private-directories.ts';
+import type { Farm } from '../farm/config/farm.ts';
+import { isHeld } from '../farm/roots/held-moment.ts';
+import { wipePath } from '../farm/roots/private-directories.ts';
+import { byServerOrHere } from '../farm/roots/server-lock.ts';
 import type { OnProgress } from '../image/progress.ts';
 import { skipNumbers } from '../tree/private/skip-numbers.ts';
 import { isOfFiles } from './back-up.ts';
+import { occupied, openAbove, openStage } from './destination.ts';
+import { digHoles } from './holes.ts';
 import type { Backup } from './repository.ts';
 import { type Repository, restic } from './restic.ts';
 import { placeHeld, prepareState } from './restored-state.ts';
@@ -26,7 +33,6 @@ const unfinished = '.farm-restore';
 
 /** Restores the whole farm into `to`, which must be empty or missing. Returns a sentence for each thing that is damaged in the backup, and left out. */
 export async function restoreFarm(terms: RestoreTerms, to: string): Promise<readonly string[]> {
-  const { backup } = terms;
   makeDirectory(to);
   if (readdirSync(to).some((name) => name !== unfinished && name !== 'lost+found')) {
     throw new FarmError('restore.there', `${to} is not empty`, 'name an empty or new directory, or say what to restore of this farm: farm restore --help');
@@ -34,9 +40,18 @@ export async function restoreFarm(terms: RestoreTerms, to: string): Promise<read
   const stage = join(to, unfinished);
   rmSync(stage, { recursive: true, force: true });
   mkdirSync(stage, { mode: 0o700 });
+  try {
+    return await restoreFarmThrough(terms, stage, to);
+  } finally {
+    rmSync(stage, { recursive: true, force: true });
+  }
+}
+
+async function restoreFarmThrough(terms: RestoreTerms, stage: string, to: string): Promise<readonly string[]> {
+  const { backup } = terms;
   const faults: string[] = [];
-  if (backup.files !== undefined) faults.push(...(await unpack(terms, backup.files, stage, 'restore images and shared files')));
-  faults.push(...(await unpack(terms, backup.id, stage, 'restore what nodes have written')));
+  if (backup.files !== undefined) faults.push(...(await unpack(terms, backup.files, { stage, to }, 'restore images and shared files')));
+  faults.push(...(await unpack(terms, backup.id, { stage, to }, 'restore what nodes have written')));
   terms.onProgress('make the state ready');
   faults.push(...(await prepareState(stage)));
   const { uid, gid } = statSync(stateDirectory(stage));
@@ -44,46 +59,79 @@ export async function restoreFarm(terms: RestoreTerms, to: string): Promise<read
   // farm.yaml comes last, because without it no command takes the directory for a farm.
   for (const name of readdirSync(stage).sort((one, other) => Number(one === configFile) - Number(other === configFile)))
     renameSync(join(stage, name), join(to, name));
-  rmSync(stage, { recursive: true });
   return faults;
 }
 
-/** Restores one path of the farm's directory as `to`, where nothing may be. */
-export async function restorePath(terms: RestoreTerms, path: string, to: string): Promise<readonly string[]> {
-  if (lstatSync(to, { throwIfNoEntry: false }) !== undefined) {
-    throw new FarmError('restore.there', `${to} is there`, 'move it away first, or name another place: --to DIR');
-  }
+/** Restores one path of the farm's directory as `to`, where nothing may be. At its own place, missing directories above it come from the backup too. */
+export async function restorePath(terms: RestoreTerms, farm: Pick<Farm, 'directory' | 'profiles'>, path: string, to: string): Promise<readonly string[]> {
   const snapshot = isOfFiles(path) ? terms.backup.files : terms.backup.id;
-  makeDirectory(dirname(to));
-  const stage = mkdtempSync(join(dirname(to), `${unfinished}-`));
+  if (snapshot === undefined) throw absent(terms.backup, path);
+  const { parent, missing } = openAbove(farm, to, to !== join(farm.directory, path));
   try {
-    const faults = snapshot === undefined ? [] : await unpack(terms, snapshot, stage, `restore ${path}`, [path]);
-    const found = join(stage, path);
-    if (lstatSync(found, { throwIfNoEntry: false }) === undefined) throw absent(terms.backup, path);
-    renameSync(found, to);
-    return faults;
+    const stage = openStage(parent, `${unfinished}-`);
+    try {
+      const faults = await unpack(terms, snapshot, { stage: stage.path, to }, `restore ${path}`, [path]);
+      if (!isThere(join(stage.path, path))) throw absent(terms.backup, path);
+      const [first = '', ...below] = missing;
+      const up = below.map(() => '..');
+      if (isThere(join(parent.path, first))) throw occupied(join(to, ...up));
+      renameSync(join(stage.path, path, ...up), join(parent.path, first));
+      return faults;
+    } finally {
+      stage.close();
+    }
   } finally {
-    rmSync(stage, { recursive: true, force: true });
+    parent.close();
   }
 }
 
-/** Restores what a node has written, in place of what it has written since. */
+function isThere(path: string): boolean {
+  return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
+}
+
+/** Restores what a node has written, in place of what it has written since. That stays unless the backup has a whole tree to replace it. */
 export async function restoreNode(terms: RestoreTerms, farm: string, node: string, clock: Clock): Promise<readonly string[]> {
-  const stage = join(stateDirectory(farm), `${unfinished}-${node}`);
+  const to = privateDirectory(farm, node);
+  // The stage is beside the tree, because state/private may be a file system of its own.
+  const stage = join(dirname(to), `${unfinished}-${node}`);
+  makeOwnedDirectory(dirname(to), 0o700);
   rmSync(stage, { recursive: true, force: true });
   mkdirSync(stage, { mode: 0o700 });
   try {
     const wanted = [privateDirectory('', node), join(heldDirectory(''), 'private', node)];
-    const faults = await unpack(terms, terms.backup.id, stage, `restore what ${node} has written`, wanted);
+    const faults = await unpack(terms, terms.backup.id, { stage, to }, `restore what ${node} has written`, wanted);
+    if (faults.length > 0 && isThere(to)) {
+      const hint = `try an earlier backup with --at; to take what is left of this one, first run: farm private wipe ${node}`;
+      throw new FarmError('restore.damaged', `the backup is damaged, so ${node} keeps its present files: ${faults.length} cannot be restored`, hint);
+    }
     if (!existsSync(heldDirectory(stage))) throw absent(terms.backup, `what ${node} has written`);
     placeHeld(heldDirectory(stage), stateDirectory(stage));
     await skipNumbers(privateDirectory(stage, node));
-    await wipePrivate(farm, node, clock);
-    renameSync(privateDirectory(stage, node), privateDirectory(farm, node));
+    terms.signal?.throwIfAborted();
+    await replaceTree(farm, node, stage, clock);
     return faults;
   } finally {
     rmSync(stage, { recursive: true, force: true });
   }
+}
+
+/** Puts the tree in `stage` in place of the node's. A running server has the old tree open, and has to wipe it itself. */
+async function replaceTree(farm: string, node: string, stage: string, clock: Clock): Promise<void> {
+  if (isHeld(farm)) throw new FarmError('private.refused', `a backup reads what ${node} has written`, 'restore it when the backup has ended');
+  const [restored, to] = [privateDirectory(stage, node), privateDirectory(farm, node)];
+  const here = (): void => {
+    const replaced = join(stage, 'replaced');
+    if (isThere(to)) renameSync(to, replaced);
+    try {
+      renameSync(restored, to);
+    } catch (error) {
+      if (isThere(replaced)) renameSync(replaced, to);
+      throw error;
+    }
+  };
+  await byServerOrHere(farm, { path: wipePath, body: node, here, meanwhile: 'a private tree is being restored' }, clock);
+  if (isThere(restored)) renameSync(restored, to);
+  syncDirectory(dirname(to));
 }
 
 function absent({ time }: Backup, what: string): FarmError {
@@ -95,24 +143,33 @@ export function timeText(time: number): string {
   return new Date(time).toISOString().slice(0, 19).replace('T', ' ');
 }
 
-/** Writes the files of a snapshot into `target`, all or those below `paths`. Returns a sentence for each file that is damaged. */
+/** What restic says of a file for which the disk has no room. */
+const noRoom = /: (no space left on device|disk quota exceeded)/i;
+
+/**
+ * Writes the files of a snapshot into `stage`, all or those below `paths`; they are meant for `to`. Returns a sentence for each file that is damaged.
+ * Throws `restore.full`.
+ */
 async function unpack(
   { repository, onProgress, signal }: RestoreTerms,
   id: string,
-  target: string,
+  { stage, to }: { readonly stage: string; readonly to: string },
   step: string,
   paths: readonly string[] = [],
 ): Promise<readonly string[]> {
   onProgress(step);
   const included = paths.flatMap((path) => ['--include', `/${path.replace(/^\//, '').replace(/[\\*?[]/g, '\\$&')}`]);
-  const { complaints } = await restic(
-    repository,
-    ['restore', id, '--json', '--target', target, ...included],
-    { signal },
-    { complaint: /There were \d+ errors/ },
-  );
+  const full = new FarmError('restore.full', `there is no room left on the disk of ${to}; nothing has changed`, 'make room there, and run it again');
+  const { text: help } = await restic(repository, ['restore', '--help'], { signal });
+  const keepsHoles = help.includes('--sparse');
+  const args = ['restore', id, '--json', '--target', stage, ...(keepsHoles ? ['--sparse'] : []), ...included];
+  const { complaints } = await restic(repository, args, { signal }, { complaint: /There were \d+ errors/ }).catch((error: unknown) => {
+    throw error instanceof FarmError && error.code === 'backup.full' ? full : error;
+  });
+  if (complaints.some((line) => noRoom.test(line))) throw full;
+  if (!keepsHoles) await digHoles(stage, signal);
   const faults = new Map(complaints.flatMap((line) => faultIn(line)));
-  return [...faults].map(([path, why]) => `${path}: ${why}`);
+  return [...faults].map(([path, why]) => `${path.replace(stage, '')}: ${why}`);
 }
 
 /** Reads the path and the reason of a complaint about one file. Versions of restic differ in the form. */

@@ -1,7 +1,7 @@
 // The words by which people choose a backup: days, times and ids.
 import { expect, it } from 'vitest';
 import { fitting } from '../../src/backup/choose.ts';
-import { locationOf } from '../../src/backup/repository.ts';
+import { locationOf, resolvedHere } from '../../src/backup/repository.ts';
 
 const backups = ['2026-12-19T23:59:59Z', '2026-12-20T09:00:00Z', '2026-12-20T09:00:30Z', '2026-12-21T00:00:00Z'].map((time, index) => ({
   id: `${index}`.repeat(64),
@@ -30,7 +30,19 @@ it.each([
   ['/mnt/disk', 'local:/mnt/disk'],
   ['backup@nas:/srv/lab', 'sftp:backup@nas:/srv/lab'],
   ['sftp:backup@nas:/srv/lab', 'sftp:backup@nas:/srv/lab'],
+  ['nas:/srv/lab', 'sftp:nas:/srv/lab'],
+  ['192.0.2.1:lab', 'sftp:192.0.2.1:lab'],
+  ['local:/mnt/disk', 'local:/mnt/disk'],
+  ['./nas:/lab', 'local:/srv/lab/nas:/lab'],
   ['rest:https://nas/lab', 'rest:https://nas/lab'],
 ])('%s is the place %s', (to, location) => {
   expect(locationOf(to, '/srv/lab')).toBe(location);
+});
+
+it.each(['ssh://nas/lab', 'smb://nas/lab', 'nas::lab', '//no-such-nas/lab', '\\\\nas\\lab', '[::1]:/lab'])('%s is no local directory', (to) => {
+  expect(() => resolvedHere(to)).toThrow(expect.objectContaining({ code: 'backup.place' }));
+});
+
+it('takes local: on the command line for a directory', () => {
+  expect(resolvedHere('local:/mnt/disk')).toBe('/mnt/disk');
 });

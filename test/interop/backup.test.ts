@@ -1,12 +1,28 @@
 // Backups with restic of a farm whose node writes, and restores on which the node goes on with the file handles that it has.
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface, type Interface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { backupFindings } from '../../src/backup/last-backup.ts';
 import { prune } from '../../src/backup/prune.ts';
 import { backupsIn, filesOfTag, filesTag, momentTag, snapshots } from '../../src/backup/repository.ts';
 import { restic } from '../../src/backup/restic.ts';
@@ -250,6 +266,85 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
     const backups = backupsIn(left);
     expect(backups.map(({ time }) => new Date(time).toISOString().slice(0, 16).replace('T', ' '))).toEqual([times[0], times[3], times[4]]);
     expect(left.filter(({ tags }) => tags.includes(filesTag)).map(({ id }) => id.slice(0, 8))).toEqual([...backups.map(({ files }) => files), interrupted]);
+  });
+
+  it('stores the parts that are symlinks, and restores a path as it was without following the symlink of a user', () => {
+    const [directory, big, place] = [farmIn('linked'), join(top, 'big'), join(top, 'big', 'home', 'backups')];
+    const ann = join(big, 'home', 'ann');
+    makeFarm(directory);
+    for (const path of [join(ann, 'work'), join(big, 'closed'), join(directory, 'shared')]) mkdirSync(path, { recursive: true, mode: 0o700 });
+    for (let index = 0; index < 20; index++) writeFileSync(join(big, 'home', `user${index}`), '');
+    symlinkSync(join(big, 'home'), join(directory, 'shared', 'home'));
+    for (const name of ['images', 'state', 'farm.yaml']) {
+      renameSync(join(directory, name), join(big, name));
+      symlinkSync(join(big, name), join(directory, name));
+    }
+    const sparse = join(ann, 'work', 'disk');
+    writeFileSync(sparse, 'start', { mode: 0o440 });
+    truncateSync(sparse, 50_000_000);
+    linkSync(sparse, join(ann, 'work', 'same'));
+    symlinkSync(join(big, 'closed'), join(ann, 'out'));
+    for (const path of [ann, join(ann, 'work'), sparse]) chownSync(path, 1500, 1501);
+    const facts = (): unknown =>
+      [ann, join(ann, 'work'), sparse].map((path) => statSync(path, { bigint: true })).map(({ uid, gid, mode, mtimeNs }) => [uid, gid, mode, mtimeNs]);
+    const before = facts();
+    expect(farm(directory, 'backup', '--to', place)).toContain(`farm.yaml is stored as a symlink: ${big}/farm.yaml is not in the backup`);
+
+    const again = farmIn('unlinked');
+    farm('/', 'restore', '--from', place, '--password-file', join(big, 'state', 'backup-password'), '--to', again);
+    expect(readdirSync(join(again, 'shared', 'home'))).toEqual(readdirSync(join(big, 'home')).filter((name) => name !== 'backups'));
+    for (const path of ['shared/home', 'images', 'state']) expect(statSync(join(again, path)).ino).not.toBe(statSync(join(directory, path)).ino);
+
+    rmSync(ann, { recursive: true });
+    farm(directory, 'restore', '/home/ann/work', '--from', place);
+    expect(facts()).toEqual(before);
+    expect(statSync(sparse)).toMatchObject({ size: 50_000_000, nlink: 2 });
+    expect(statSync(sparse).blocks * 512).toBeLessThan(10_000_000);
+
+    rmSync(join(ann, 'work'), { recursive: true });
+    symlinkSync(join(big, 'closed'), join(ann, 'work'));
+    for (const to of [[], ['--to', join(ann, 'work')]]) {
+      expect(refusal(directory, 'restore', '/home/ann/work/disk', '--from', place, ...to)).toMatch(/ann\/work is a symlink in a shared path/);
+    }
+    expect(readdirSync(join(big, 'closed'))).toEqual([]);
+  });
+
+  it('notices a disk that is gone, be it that of the backups or that of the homes', () => {
+    const [directory, place] = [farmIn('unmounted'), join(top, 'usb')];
+    makeFarm(directory);
+    mkdirSync(join(directory, 'shared'));
+    symlinkSync(join(top, 'absent'), join(directory, 'shared', 'home'));
+    expect(refusal(directory, 'backup', '--to', place)).toMatch(/shared\/home: a symlink to .*absent, which is missing\n.*\nstatus 2/);
+    expect(backupFindings(directory, Date.now())).toMatchObject([{ state: 'warn', says: expect.stringContaining('lacks files') }]);
+    mkdirSync(join(top, 'absent', 'ann'), { recursive: true });
+    rmSync(place, { recursive: true });
+    expect(refusal(directory, 'backup', '--to', place)).toMatch(/but this farm has made some there\n.*--init\nstatus 2/);
+    expect(existsSync(place)).toBe(false);
+    farm(directory, 'backup', '--to', place, '--init');
+    expect(backupFindings(directory, Date.now())).toMatchObject([{ state: 'ok' }]);
+  });
+
+  it('leaves a node its files if the disk fills up during a restore', async () => {
+    const [directory, place] = [farmIn('new'), join(top, 'of-full')];
+    const trees = join(directory, 'state', 'private');
+    await order('write', '/etc/large', 'x'.repeat(20_000));
+    await endServer();
+    farm(directory, 'backup', '--to', place);
+    renameSync(trees, join(top, 'trees'));
+    mkdirSync(trees);
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=16m', 'trees', trees]);
+    try {
+      execFileSync('cp', ['-a', join(top, 'trees', 'n1'), trees]);
+      spawnSync('cp', ['/dev/zero', join(trees, '.filler')]);
+      const restore = ['restore', '--node', 'n1', '--from', place, '--force'];
+      expect(refusal(directory, ...restore)).toMatch(/no room left on the disk of .*n1; nothing has changed/);
+      execFileSync('diff', ['-r', join(top, 'trees', 'n1'), join(trees, 'n1')]);
+      rmSync(join(trees, '.filler'));
+      farm(directory, ...restore);
+      expect(readdirSync(trees)).toEqual(['n1']);
+    } finally {
+      execFileSync('umount', [trees]);
+    }
   });
 
   it.skipIf(unmountable).each(['btrfs', 'ext4'])('has shared files on %s as of one moment, or says which changed', async (kind) => {

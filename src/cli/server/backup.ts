@@ -14,6 +14,11 @@ import { printable, sizeText, table } from '../text.ts';
 
 const toOption = ['--to <place>', 'a directory, or sftp:USER@HOST:/DIR (default: `backup.to` in farm.yaml)'] as const;
 
+interface BackupOptions {
+  readonly to?: string;
+  readonly init?: boolean;
+}
+
 export function backupCommand(): Command {
   const list = new Command('list')
     .description('show the backups that are there')
@@ -23,11 +28,12 @@ export function backupCommand(): Command {
   return new Command('backup')
     .description('back up images, shared files, state and what nodes have written, while they work; encrypted, and only what is new')
     .option(...toOption)
-    .action(async (options: { to?: string }, command: Command) => makeBackup(farmDirectory(command), options.to))
+    .option('--init', 'begin anew in a place whose earlier backups are gone, such as a new disk')
+    .action(async (options: BackupOptions, command: Command) => makeBackup(farmDirectory(command), options))
     .addCommand(list);
 }
 
-async function makeBackup(directory: string, to: string | undefined): Promise<void> {
+async function makeBackup(directory: string, { to, init = false }: BackupOptions): Promise<void> {
   const farm = loadFarm(directory);
   const repository = repositoryOf(farm, to);
   const { passwordFile } = farm.backup;
@@ -38,9 +44,10 @@ async function makeBackup(directory: string, to: string | undefined): Promise<vo
   const progress = openProgress(process.stdout);
   const { signal } = interrupts;
   try {
-    const report = await backUp({ farm, repository, clock: systemClock, onProgress: progress.show, signal });
+    const report = await backUp({ farm, repository, init, clock: systemClock, onProgress: progress.show, signal });
     progress.done(`backup ${report.id}: ${report.files} files, ${sizeText(report.totalBytes)}, of which ${sizeText(report.addedBytes)} are new`);
     tellChanged(report, progress.done);
+    for (const { path, target } of report.keptLinks) progress.done(printable(`${path} is stored as a symlink: ${target} is not in the backup`));
     progress.show('remove old backups');
     const removed = await prune(repository, farm.name, farm.backup.keep, signal);
     if (removed > 0) progress.done(`${removed} old ${removed === 1 ? 'backup' : 'backups'} removed`);

@@ -48,7 +48,7 @@ async function restore(path: string | undefined, options: RestoreOptions, comman
   if (node === undefined) {
     const inner = pathInFarm(directory, path ?? '');
     const place = to === undefined ? join(directory, inner) : placeFor(inner, resolve(to));
-    return bringBack(place, repository, options.farm ?? farm.name, at, (terms) => restorePath(terms, inner, place));
+    return bringBack(place, repository, options.farm ?? farm.name, at, (terms) => restorePath(terms, farm, inner, place));
   }
   if (path !== undefined) throw new FarmError('usage', 'a path and a node cannot be restored together', 'leave out one of them');
   if (!nameShape.test(node)) throw new FarmError('usage', `${node} is the name of no node`, 'farm private list shows who has written something');
@@ -79,12 +79,11 @@ async function bringBack(
   try {
     const backup = await chooseBackup(repository, farm, at);
     const faults = await work({ repository, backup, onProgress: progress.show, signal: interrupts.signal });
-    progress.done(`${what} is as it was at ${timeText(backup.time)} UTC`);
-    if (faults.length === 0) return;
+    if (faults.length === 0) return progress.done(`${what} is as it was at ${timeText(backup.time)} UTC`);
     const names = faults.map(printable).join('\n  ');
     throw new FarmError(
       'restore.damaged',
-      `the backup is damaged, and this is lost or wrong:\n  ${names}`,
+      `${what} is restored, but the backup is damaged, and this is lost or wrong:\n  ${names}`,
       'an earlier one may have it: farm backup list, and --at',
     );
   } finally {

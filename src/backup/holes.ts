@@ -1,0 +1,70 @@
+// Gives restored files their holes back. restic does that by itself from version 0.15 on.
+import { closeSync, fchmodSync, fstatSync, lstatSync, mkdtempSync, openSync, readdirSync, readSync, realpathSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { FarmError, systemCode } from '../base/errors.ts';
+import { run } from '../base/processes.ts';
+
+/** A file counts as sparse if it has an aligned block of so many zeros. */
+const zeros = Buffer.alloc(256 * 1024);
+const block = Buffer.alloc(zeros.length);
+
+/** Turns runs of zeros into holes in all files below `top`, which nobody else may change meanwhile. */
+export async function digHoles(top: string, signal: AbortSignal | undefined): Promise<void> {
+  const scratch = mkdtempSync(join(top, '.farm-attributes-'));
+  try {
+    for (const path of largeFiles(Buffer.from(top))) {
+      await setImmediate(); // Signal handlers run here.
+      signal?.throwIfAborted();
+      const fd = ifPermitted(() => openSync(path, 'r'));
+      if (fd === undefined) continue;
+      try {
+        if (hasZeros(fd) && !(await dig(fd, join(scratch, 'attributes')))) return;
+      } finally {
+        closeSync(fd);
+      }
+    }
+  } finally {
+    rmSync(scratch, { recursive: true });
+  }
+}
+
+function* largeFiles(path: Buffer): Iterable<Buffer> {
+  const stat = ifPermitted(() => lstatSync(path));
+  if (stat?.isFile() === true && stat.size >= zeros.length) yield path;
+  if (stat?.isDirectory() !== true) return;
+  for (const name of ifPermitted(() => readdirSync(path, 'buffer')) ?? []) yield* largeFiles(Buffer.concat([path, Buffer.from('/'), name]));
+}
+
+/** A user other than root cannot read all files that they restore. Those keep their zeros. */
+function ifPermitted<Result>(act: () => Result): Result | undefined {
+  try {
+    return act();
+  } catch (error) {
+    if (systemCode(error) !== 'EACCES') throw error;
+    return undefined;
+  }
+}
+
+function hasZeros(fd: number): boolean {
+  while (readSync(fd, block) === block.length) if (block.equals(zeros)) return true;
+  return false;
+}
+
+/** Returns false if the file system has no holes. fallocate(1) changes the file's time and drops its capabilities, so `saved` keeps the attributes meanwhile. */
+async function dig(fd: number, saved: string): Promise<boolean> {
+  const file = `${realpathSync('/proc/self')}/fd/${fd}`;
+  const copyAttributes = (from: string, to: string): Promise<Buffer> => run('cp', ['--attributes-only', '--preserve=all', '--dereference', from, to]);
+  await copyAttributes(file, saved);
+  fchmodSync(fd, fstatSync(fd).mode | 0o200);
+  try {
+    await run('fallocate', ['--dig-holes', file], { env: { ...process.env, LC_ALL: 'C' } });
+    return true;
+  } catch (error) {
+    if (!(error instanceof FarmError) || !/not supported|unsupported/.test(error.message)) throw error;
+    return false;
+  } finally {
+    await copyAttributes(saved, file);
+    rmSync(saved);
+  }
+}
