@@ -1,7 +1,9 @@
 // Keeps room.txt: reads it when it or the farm has changed, and writes the places that people choose on the page.
+import { isUtf8 } from 'node:buffer';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, sentence } from '../base/errors.ts';
+import { decodeWindows1252 } from '../base/windows-1252.ts';
 import { aside } from '../farm/aside.ts';
 import type { FollowedFarm, Published } from '../farm/published/live.ts';
 import { type Plan, planName, readPlan, withPlaces } from './plan.ts';
@@ -47,8 +49,9 @@ export class PlanFile {
     if (stat === undefined) return '';
     if (!stat.isFile() || stat.size > bytesMax)
       throw new FarmError('plan.unreadable', `${planName} is no file of at most ${bytesMax} bytes`, `remove ${this.path}`);
-    // Editors save as UTF-16, UTF-8 or Latin-1.
+    // Editors save as UTF-16, UTF-8 or Windows-1252.
     const bytes = readFileSync(this.path);
-    return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf16le' : Buffer.from(bytes.toString()).equals(bytes) ? 'utf8' : 'latin1');
+    if (bytes[0] === 0xff && bytes[1] === 0xfe) return bytes.toString('utf16le');
+    return isUtf8(bytes) ? bytes.toString() : decodeWindows1252(bytes);
   }
 }

@@ -1,6 +1,6 @@
 // The users of farm.yaml as glibc sees them on a node: the rendered overlay laid over /etc in a mount namespace of its own, asked through nss-systemd.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -13,12 +13,18 @@ afterAll(() => rmSync(directory, { recursive: true }));
 
 const hash = execFileSync('openssl', ['passwd', '-6', '-salt', 'farmfarm', 'correct horse'], { encoding: 'utf8' }).trim();
 
+const key = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAILCojYQ1Q7Q/NsHpIgSQdie6qdYoC34T0AWi2AHODrWM';
+
 beforeAll(() => {
   execFileSync(command, ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24']);
   const file = join(directory, 'farm.yaml');
   const accounts = `users:
   zannx: { uid: 31001, full_name: Ann Example, groups: [zstudents, video], password: '${hash}' }
   zbobx: { uid: 31002, group: zstudents, shell: /bin/sh }
+  zida.hbs: { uid: 31003, groups: [video], ssh_keys: ['${key}'] }
+  zlocked: { uid: 31004, locked: true, password: '${hash}', ssh_keys: ['${key}'] }
+  zpast: { uid: 31005, expires: 2020-01-01 }
+  zlater: { uid: 31006, expires: 2100-01-01 }
 groups: { zstudents: { gid: 32000 } }
 `;
   writeFileSync(file, readFileSync(file, 'utf8').replace(/^nodes:.*$/m, `${accounts}nodes:\n  n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.10 }`));
@@ -59,6 +65,16 @@ it("counts a user to his groups, the farm's and the image's", () => {
 it('has the password of who has one, and lets nobody in without', () => {
   expect(asked('getent shadow zannx')).toContain(`zannx:${hash}:`);
   expect(asked('getent shadow zbobx || echo none')).toMatch(/^(none|zbobx:[!*]+.*)\n$/);
+});
+
+it('knows a login with a dot, and gives nodes no key of a locked account', () => {
+  expect(asked('id -Gn zida.hbs; id -un 31003')).toBe('zida.hbs video\nzida.hbs\n');
+  expect(readdirSync(join(directory, 'out/etc/ssh/authorized_keys.d'))).toEqual(['zida.hbs$$CLIENT$$']);
+});
+
+it('tells PAM the day on which an account is closed, and none for an account without a password', () => {
+  expect(asked('getent shadow zlocked zpast zlater zida.hbs | cut -d: -f1,8')).toBe('zlocked:1\nzpast:18262\nzlater:47482\nzida.hbs:\n');
+  expect(asked('getent shadow zlocked')).not.toContain(hash);
 });
 
 it('shows the password to nobody but root', () => {

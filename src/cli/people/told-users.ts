@@ -10,8 +10,8 @@ import { printable, table } from '../text.ts';
 export const jsonOption = ['--json', 'for programs'] as const;
 
 /** Returns a user for `--json`, without the hash. `made` is a password that was made just now. */
-export function userJson({ name, uid, gid, fullName, home, shell, groups, password }: UserAccount, made?: string): object {
-  return { name, uid, gid, fullName, home, shell, groups, hasPassword: password !== undefined, password: made };
+export function userJson({ name, uid, gid, fullName, home, shell, groups, password, locked, expires }: UserAccount, made?: string): object {
+  return { name, uid, gid, fullName, home, shell, groups, locked, expires, hasPassword: password !== undefined, password: made };
 }
 
 export function printJson(value: unknown): void {

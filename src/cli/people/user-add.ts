@@ -37,7 +37,7 @@ const groupsOption = (): Option =>
 export function userAdd(): Command {
   const command = new Command('add')
     .description('add a user, and ask for the password')
-    .argument('<login>', 'small letters, digits, - and _')
+    .argument('<login>', 'small letters, digits, dots, - and _')
     .option('--full-name <name>', "the person's name")
     .option('--uid <number>', "the user's number (default: the next above all that are in use)")
     .addOption(groupsOption());

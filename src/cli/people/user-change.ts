@@ -1,6 +1,7 @@
 // farm user list, passwd and remove: show and change the users that a farm has.
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
+import type { UserAccount } from '../../farm/config/accounts.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { withAccounts } from '../../farm/config/server-account-files.ts';
 import { editConfig } from '../../farm/edit/edit-config.ts';
@@ -29,8 +30,10 @@ export function userList(): Command {
       const { users } = withAccounts(written);
       if (json === true) return printJson(users.map((user) => ({ ...userJson(user), from: from(user.name) })));
       if (users.length === 0) return tell('no users yet: farm user add LOGIN, or farm user import FILE');
-      const rows = users.map(({ name, uid, password, home, groups, fullName = '' }) =>
-        [name, String(uid), password === undefined ? 'no' : 'yes', home, groups.join(',') || '-', from(name), fullName].map(printable),
+      const rows = users.map(({ name, uid, password, locked, home, groups, fullName = '' }) =>
+        [name, String(uid), locked === true ? 'locked' : password === undefined ? 'no' : 'yes', home, groups.join(',') || '-', from(name), fullName].map(
+          printable,
+        ),
       );
       process.stdout.write(table([['LOGIN', 'UID', 'PASSWORD', 'HOME', 'GROUPS', 'FROM', 'NAME'], ...rows]));
     });
@@ -48,11 +51,18 @@ export function userPasswd(): Command {
       const directory = farmDirectory(command);
       const { hashes, made } = await newPasswords(directory, logins, options);
       const edited = await editConfig(directory, (text) => setPasswords(text, hashes), options.dryRun);
+      for (const user of usersNamed(edited.farm, logins)) tellIfClosed(user);
       if (options.json === true) printJson(usersNamed(edited.farm, logins).map((user) => userJson(user, made.get(user.name))));
       else if (options.dryRun === true) printDifference(edited);
       else if (made.size > 0) printSlips(edited.farm, made);
       else for (const login of logins) console.log(`${login}: ${options.password ? 'new password' : 'no password'}`);
     });
+}
+
+/** A new password does not open a closed account. */
+function tellIfClosed({ name, locked, expires }: UserAccount): void {
+  if (locked === true) tell(`${name} cannot log in until you remove \`locked: true\` in farm.yaml`);
+  else if (expires !== undefined && Date.parse(expires) <= Date.now()) tell(`${name} cannot log in until you change \`expires\` in farm.yaml`);
 }
 
 /** The new hashes by login, and the passwords that were made. */

@@ -1,6 +1,7 @@
 // Checks `users:` and `groups:` of farm.yaml, the accounts of people on nodes: docs/decisions/accounts.md.
 import * as z from 'zod';
 import { type Complaint, nearest } from '../../base/complaints.ts';
+import type { AccountStatus } from './account-status.ts';
 import { parseSize } from './quantities.ts';
 import { publicKeyFault } from './ssh-keys.ts';
 
@@ -9,7 +10,7 @@ export interface Group {
   readonly gid: number;
 }
 
-export interface UserAccount {
+export interface UserAccount extends AccountStatus {
   readonly name: string;
   readonly uid: number;
   /** Number of the user's main group, which new files belong to. */
@@ -32,8 +33,8 @@ export const sshKeySchema = z.string().superRefine((line, context) => {
 });
 
 /** Names that useradd(8) of Debian takes, without capitals, which mail and other systems fold. */
-const accountName = /^[a-z_][a-z0-9_-]{0,30}$/;
-export const accountNameSchema = z.string().regex(accountName, 'expected an account name: small letters, digits, `-` and `_`, at most 31, a letter first');
+const accountName = /^[a-z_][a-z0-9_.-]{0,30}$/;
+export const accountNameSchema = z.string().regex(accountName, 'expected an account name: small letters, digits, `.`, `-` and `_`, at most 31, a letter first');
 
 /** The smallest user number: smaller ones belong to the image's own accounts. 60001 to 65535 are systemd's and `nobody` (systemd's UIDS-GIDS.md). */
 export const firstId = 1000;
@@ -81,6 +82,11 @@ export const userShape = z.strictObject({
   groups: z.array(accountNameSchema).default([]),
   ssh_keys: z.array(sshKeySchema).default([]),
   quota: userQuotaSchema.optional(),
+  locked: z.boolean().default(false),
+  expires: z.iso
+    .date({ error: 'expected a day such as 2031-08-01' })
+    .refine((day) => day > '1970-01-01', 'expected a day after 1970-01-01')
+    .optional(),
   password: z
     .string()
     .regex(/^\$[0-9a-z]{1,8}\$[!-9;-~]{8,400}$/, 'expected a hash, as `openssl passwd -6` and `mkpasswd` make it, not the password itself')
@@ -135,6 +141,8 @@ export function accountsOf(userTexts: UserTexts, groupTexts: GroupTexts): Accoun
       sshKeys: text.ssh_keys,
       password: text.password,
       ...(text.quota !== undefined && { quota: text.quota }),
+      ...(text.locked && { locked: true }),
+      ...(text.expires !== undefined && { expires: text.expires }),
     });
   }
   for (const key of ['name', 'gid'] as const) complaints.push(...twice(groups, key));

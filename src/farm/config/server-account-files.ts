@@ -20,7 +20,17 @@ export function readServerAccounts({ usersFromServer: wanted }: Pick<Farm, 'user
       throw new FarmError('users.unreadable', `${path} cannot be read: ${sentence(error)}`, hint, error);
     }
   };
-  return serverAccounts(wanted, { passwd: read('passwd'), group: read('group'), shadow: wanted.passwords ? read('shadow') : '' });
+  const texts = { passwd: read('passwd'), group: read('group') };
+  try {
+    return serverAccounts(wanted, { ...texts, shadow: read('shadow') });
+  } catch (error) {
+    if (wanted.passwords || !(error instanceof FarmError)) throw error;
+    // Without passwords the file only says which accounts are closed, so a server that may not read it goes on with a warning.
+    const found = serverAccounts(wanted, { ...texts, shadow: '' });
+    if (found.users.length === 0) return found;
+    const warning = `locked and expired accounts stay open to ssh keys on nodes: ${error.message}; run farm as root or in the group shadow`;
+    return { ...found, warnings: [...found.warnings, warning] };
+  }
 }
 
 /** Returns the farm with the server's accounts for nodes added. Throws `FarmError` `users.conflict`, `users.unreadable`. */

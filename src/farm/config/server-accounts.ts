@@ -1,6 +1,7 @@
 // Picks the server's accounts that nodes get by `users_from_server` from the texts of passwd(5), group(5) and shadow(5).
 import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
+import { shadowFields, shadowStatus } from './account-status.ts';
 import { accountNameSchema, firstId, type Group, lastId, pathSchema, type UserAccount } from './accounts.ts';
 import type { Farm } from './farm.ts';
 
@@ -35,7 +36,7 @@ export const serverUsersSchema = z
   .preprocess((value) => (typeof value === 'object' ? value : { uids: value }), serverUsersShape)
   .transform(({ uids, ...rest }): ServerUsers => ({ ...uids, ...rest }));
 
-/** The texts of the files. `shadow` is empty if no passwords are wanted. */
+/** The texts of the files. `shadow` is empty if it cannot be read and no passwords are wanted. */
 export interface AccountTexts {
   readonly passwd: string;
   readonly group: string;
@@ -59,10 +60,10 @@ export function serverAccounts(wanted: ServerUsers, { passwd, group, shadow }: A
   const groupLines = fields(group, 4).flatMap(([name = '', , gid = '', members = '']) => {
     return /^\d{1,10}$/.test(gid) ? [{ name, gid: Number(gid), members: members.split(',') }] : [];
   });
-  const secrets = new Map(fields(shadow, 9).map(([name = '', hash = '', , , , , , expires = '']) => [name, { hash, expires }]));
+  const secrets = new Map(fields(shadow, 9).map((line) => [line[0], shadowFields(line)]));
   const [names, uids] = [new Set<string>(), new Set<number>()];
   const users: UserAccount[] = [];
-  for (const [name = '', , uidText = '', gidText = '', gecos = '', home = '', shell = ''] of fields(passwd, 7)) {
+  for (const [name = '', hash = '', uidText = '', gidText = '', gecos = '', home = '', shell = ''] of fields(passwd, 7)) {
     const [uid, gid] = [uidText, gidText].map((text) => (/^\d{1,10}$/.test(text) ? Number(text) : Number.NaN));
     if (uid === undefined || gid === undefined || !inRange(uid) || wanted.except.includes(name)) continue;
     const fault = names.has(name) || uids.has(uid) ? 'another account has its name or number' : faultOf(name, gid, home, shell);
@@ -72,7 +73,9 @@ export function serverAccounts(wanted: ServerUsers, { passwd, group, shadow }: A
     }
     names.add(name);
     uids.add(uid);
-    const password = wanted.passwords ? passwordOf(name, secrets.get(name), warnings) : undefined;
+    const secret = secrets.get(name);
+    const status = shadowStatus(secret ?? shadowFields([name, hash]));
+    const password = wanted.passwords && status.locked !== true ? passwordOf(name, secret?.hash ?? '', warnings) : undefined;
     const groups = groupLines.filter((each) => each.members.includes(name) && each.gid !== gid && (inRange(each.gid) || wanted.groups.includes(each.name)));
     users.push({
       name,
@@ -84,6 +87,7 @@ export function serverAccounts(wanted: ServerUsers, { passwd, group, shadow }: A
       groups: [...new Set(groups.map((each) => each.name))],
       sshKeys: [],
       password,
+      ...status,
     });
   }
   const primary = new Set(users.map(({ gid }) => gid));
@@ -100,7 +104,7 @@ function fields(text: string, count: number): readonly (readonly string[])[] {
 }
 
 function faultOf(name: string, gid: number, home: string, shell: string): string | undefined {
-  if (!accountNameSchema.safeParse(name).success) return 'its name is none that nodes can have: small letters, digits, `-` and `_`, at most 31';
+  if (!accountNameSchema.safeParse(name).success) return 'its name is none that nodes can have: small letters, digits, `.`, `-` and `_`, at most 31';
   if (!Number.isInteger(gid) || gid === 0 || gid > lastId || isTaken(gid)) return `its group ${gid} is no group of people`;
   if (!pathSchema.safeParse(home).success) return `its home ${printable(home)} is no plain path`;
   return shell === '' || pathSchema.safeParse(shell).success ? undefined : `its shell ${printable(shell)} is no plain path`;
@@ -132,15 +136,10 @@ function fullNameOf(gecos: string): string | undefined {
   return name === '' ? undefined : name;
 }
 
-/** Returns a hash of crypt(5) that begins with `$`; undefined for accounts that are locked (`!`, `*`) or have no password. */
-function passwordOf(name: string, secret: { readonly hash: string; readonly expires: string } | undefined, warnings: string[]): string | undefined {
-  if (secret === undefined || secret.hash === '' || /^[!*]/.test(secret.hash)) return undefined;
-  if (secret.expires !== '') {
-    // A node would accept the password after that day, too.
-    warnings.push(`${name} has no password on nodes: the account expires (chage -l ${name})`);
-    return undefined;
-  }
-  if (/^\$[0-9a-z]{1,8}\$[!-9;-~]{8,400}$/.test(secret.hash)) return secret.hash;
+/** Returns a hash of crypt(5) that begins with `$`; undefined for accounts that have no password. */
+function passwordOf(name: string, hash: string, warnings: string[]): string | undefined {
+  if (hash === '' || /^[!*]/.test(hash)) return undefined;
+  if (/^\$[0-9a-z]{1,8}\$[!-9;-~]{8,400}$/.test(hash)) return hash;
   warnings.push(`${name} has no password on nodes: its hash is of an old kind; let it be set anew with passwd`);
   return undefined;
 }

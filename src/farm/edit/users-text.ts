@@ -2,11 +2,12 @@
 import { Scalar } from 'yaml';
 import { nearest } from '../../base/complaints.ts';
 import { FarmError } from '../../base/errors.ts';
+import type { AccountStatus } from '../config/account-status.ts';
 import { editEntries, entryPlaces, insertEntries, keyOf, rewritten } from './map-text.ts';
 import { wordText } from './nodes-text.ts';
 
 /** A new user, with the values that farm.yaml is to have. Undefined stands for the default. */
-export interface UserEntry {
+export interface UserEntry extends AccountStatus {
   readonly name: string;
   readonly uid: number;
   readonly group: string | undefined;
@@ -24,9 +25,11 @@ export function insertUsers(text: string, users: readonly UserEntry[]): string {
   return users.length === 0 ? text : insertEntries(text, 'users', users.map(entryText));
 }
 
-function entryText({ name, uid, group, fullName, home, shell, groups, sshKeys, password }: UserEntry): string {
+function entryText({ name, uid, group, fullName, home, shell, groups, sshKeys, password, locked, expires }: UserEntry): string {
   const fields = [
     `uid: ${uid}`,
+    ...(locked === true ? ['locked: true'] : []),
+    ...(expires === undefined ? [] : [`expires: ${JSON.stringify(expires)}`]),
     ...(group === undefined ? [] : [`group: ${wordText(group)}`]),
     ...(fullName === undefined ? [] : [`full_name: ${JSON.stringify(fullName)}`]),
     ...(home === undefined ? [] : [`home: ${home}`]),

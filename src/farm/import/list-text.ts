@@ -1,4 +1,5 @@
 // Makes text of the bytes of a list: UTF-8, UTF-16 or Windows-1252, with any line ends. Workbooks and other binary files are refused.
+import { decodeWindows1252 } from '../../base/windows-1252.ts';
 import { invalid } from './imported.ts';
 
 /** Returns the text with line feeds only, and without characters that control a terminal. Throws `import.invalid`. */
@@ -28,6 +29,6 @@ function decoded(bytes: Buffer): string {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
   } catch (error) {
     if (!(error instanceof TypeError)) throw error;
-    return new TextDecoder('windows-1252').decode(bytes);
+    return decodeWindows1252(bytes);
   }
 }

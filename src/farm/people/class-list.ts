@@ -4,7 +4,7 @@ import { type Heading, wordOf } from '../import/columns.ts';
 import { hasValues, linesOf, rowsFrom, saidSeparator, separators } from '../import/csv.ts';
 import type { Row } from '../import/csv-rows.ts';
 import { fullNameOf, splitName } from './login-names.ts';
-import { filled, type People, type Person } from './person.ts';
+import { filled, listedSecret, type People, type Person } from './person.ts';
 
 const columns = ['login', 'given', 'family', 'name', 'uid', 'password', 'groups'] as const;
 type Column = (typeof columns)[number];
@@ -32,11 +32,12 @@ export function readClassList(text: string, source: string): People {
   const names = first?.cells.map((cell) => cell.trim()) ?? [];
   const found = names.map(columnOf).map((column, index, all) => (all.indexOf(column) === index ? column : undefined));
   const ignored = names.filter((name, index) => found[index] === undefined && name !== '');
+  const notes = ignored.map((name) => `not imported: column ${name}`);
   const people = rows
     .filter(hasValues)
     .filter(({ cells }) => !cells.every((cell, index) => cell.trim() === (names[index] ?? ''))) // joined lists repeat their heading
-    .map((row) => personOf(row, found, source));
-  return { people, notes: ignored.map((name) => `not imported: column ${name}`) };
+    .map((row) => personOf(row, found, source, notes));
+  return { people, notes };
 }
 
 function columnOf(heading: string): Column | undefined {
@@ -64,7 +65,8 @@ function findHeading(lines: readonly string[]): Heading | undefined {
 function readNames(lines: readonly string[], source: string): People {
   if (lines.some((line) => !line.startsWith('#') && /[,;\t|]/.test(line.replace(/^\s*"[^"]*"\s*$/, '')))) throw noHeading(source);
   const rows = rowsFrom(lines, { index: 0, separator: '\t' }, source).filter(hasValues);
-  return { people: rows.map((row) => personOf(row, ['name'], source)), notes: [`${source} has no heading: each line is read as a person's name`] };
+  const notes = [`${source} has no heading: each line is read as a person's name`];
+  return { people: rows.map((row) => personOf(row, ['name'], source, notes)), notes };
 }
 
 function noHeading(source: string): FarmError {
@@ -72,13 +74,13 @@ function noHeading(source: string): FarmError {
   return new FarmError('import.invalid', `${source}:1: no heading says which column has the names`, hint);
 }
 
-function personOf({ line, cells }: Row, found: readonly (Column | undefined)[], source: string): Person {
+function personOf({ line, cells }: Row, found: readonly (Column | undefined)[], source: string, notes: string[]): Person {
   const cell = (column: Column): string | undefined => filled(cells[found.indexOf(column)]);
   // Beside a column of given names, `Name` is the family name.
   const family = found.includes('family') ? cell('family') : cell('name');
   const isSplit = found.includes('given') || !found.includes('name');
   const parts = isSplit ? { given: cell('given') ?? '', family: family ?? '' } : splitName(cell('name') ?? '');
-  const password = cell('password');
+  const who = `${source}:${line}: ${cell('login') ?? fullNameOf(parts)}`;
   const isWide = cells.slice(found.length).some((each) => each.trim() !== '');
   return {
     place: `${source}:${line}`,
@@ -87,7 +89,7 @@ function personOf({ line, cells }: Row, found: readonly (Column | undefined)[], 
     parts,
     uid: cell('uid'),
     groups: cell('groups')?.match(/[^\s,;|]+/g) ?? [],
-    secret: password === undefined ? undefined : { kind: 'plain', text: password },
+    secret: listedSecret(cell('password'), who, notes),
     faults: isWide ? [{ says: 'the line has more cells than the heading', remedy: 'put a cell with a comma or semicolon in quotes' }] : [],
   };
 }

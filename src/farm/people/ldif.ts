@@ -1,6 +1,7 @@
 // Reads people from the export of a directory service: LDIF (RFC 2849), with the attributes of RFC 2307 and RFC 2798.
+import { type AccountStatus, dayMs, shadowStatus } from '../config/account-status.ts';
 import { splitName } from './login-names.ts';
-import { expiringSecret, type Fault, filled, hashSecret, isSystemId, type People, type Person, type Secret } from './person.ts';
+import { type Fault, filled, hashSecret, isSystemId, listedSecret, type People, type Person, type Secret } from './person.ts';
 
 interface Entry {
   readonly place: string;
@@ -79,10 +80,7 @@ function personOf({ place, values }: Entry, notes: string[]): Person {
   const [given, family] = [first('givenname'), first('sn')];
   const fullName = first('displayname') ?? (given !== undefined && family !== undefined ? `${given} ${family}` : first('cn'));
   const who = `${place}: ${login ?? fullName ?? 'the entry'}`;
-  const expires = Number(first('shadowexpire') ?? -1) >= 0;
-  // Bit 2 of Active Directory's userAccountControl is ACCOUNTDISABLE.
-  const isLocked = values.has('pwdaccountlockedtime') || /^true$/i.test(first('nsaccountlock') ?? '') || (Number(first('useraccountcontrol')) & 2) !== 0;
-  const password = isLocked ? '{CRYPT}!' : first('userpassword');
+  const status = statusOf(first);
   return {
     place,
     login,
@@ -94,13 +92,51 @@ function personOf({ place, values }: Entry, notes: string[]): Person {
     home: first('unixhomedirectory') ?? (values.has('samaccountname') ? undefined : first('homedirectory')),
     shell: first('loginshell'),
     sshKeys: values.get('sshpublickey')?.map((key) => key.trim()),
-    secret: expires ? expiringSecret(who, notes) : secretOf(who, password, notes),
+    secret: status.locked === true ? { kind: 'none' } : secretOf(who, first('userpassword'), notes),
+    status,
   };
 }
 
-/** Reads `{SCHEME}hash`, or a password that is stored as it is: RFC 2307 5.3. */
+/** Returns the first value of an attribute, whose name is given in small letters. */
+type Attributes = (name: string) => string | undefined;
+
+/** Reads the attributes with which directory services close an account. */
+function statusOf(first: Attributes): AccountStatus {
+  const isDisabled =
+    first('pwdaccountlockedtime') !== undefined ||
+    ['nsaccountlock', 'logindisabled', 'ds-pwp-account-disabled'].some((name) => /^true$/i.test(first(name) ?? '')) ||
+    /D/.test(first('sambaacctflags') ?? '') ||
+    // Bit 2 of Active Directory's userAccountControl is ACCOUNTDISABLE.
+    (Number(first('useraccountcontrol')) & 2) !== 0;
+  if (isDisabled) return { locked: true };
+  const password = first('userpassword') ?? '';
+  // A password that is stored as it is may begin with `!`.
+  const isHashed = /^(?:!*\{[\w.-]+\}|[!*]*\$\w+\$)/.test(password);
+  return shadowStatus({
+    hash: isHashed ? password.replace(/^\{crypt\}/i, '') : '',
+    lastChange: first('shadowlastchange') ?? '',
+    maxDays: first('shadowmax') ?? '',
+    inactiveDays: first('shadowinactive') ?? '',
+    expires: String(expiryDay(first)),
+  });
+}
+
+/** Days from 1601-01-01, where Active Directory begins to count in units of 100 ns, to 1970-01-01. */
+const windowsEpochDays = 134_774;
+
+/** Returns the earliest day on which the account expires, counted from 1970-01-01: infinite if there is none, NaN if one cannot be read. */
+function expiryDay(first: Attributes): number {
+  const shadow = Number(first('shadowexpire') ?? -1);
+  const windows = Number(first('accountexpires') ?? 0);
+  const times = ['pwdendtime', 'krbprincipalexpiration'].flatMap((name) => first(name) ?? []);
+  return Math.min(
+    shadow < 0 ? Number.POSITIVE_INFINITY : shadow,
+    windows === 0 ? Number.POSITIVE_INFINITY : Math.max(0, Math.round(windows / 10_000 / dayMs) - windowsEpochDays),
+    ...times.map((time) => Math.max(0, Date.parse(time.replace(/^(\d{4})(\d\d)(\d\d).*/, '$1-$2-$3')) / dayMs)),
+  );
+}
+
 function secretOf(who: string, password: string | undefined, notes: string[]): Secret | undefined {
-  if (password === undefined) return undefined;
-  if (/^\{[\w.-]+\}/.test(password) || /^(?:[!*]+$|!*\$\w+\$)/.test(password)) return hashSecret(password.replace(/^\{crypt\}/i, ''), who, notes);
-  return { kind: 'plain', text: password };
+  // As in shadow(5), these say that the account has no password.
+  return password !== undefined && /^[!*]+$/.test(password) ? hashSecret(password, who, notes) : listedSecret(password, who, notes);
 }

@@ -1,5 +1,6 @@
 // Reads people from the texts of passwd(5) and shadow(5).
-import { expiringSecret, filled, hashSecret, isSystemId, type People, type Person, type Secret } from './person.ts';
+import { shadowFields, shadowStatus } from '../config/account-status.ts';
+import { filled, hashSecret, isSystemId, type People, type Person, type Secret } from './person.ts';
 
 /** The text of a file, and its name for messages. */
 export interface NamedText {
@@ -21,8 +22,10 @@ export function readPasswd(passwd: NamedText, shadow: NamedText | undefined): Pe
     if (fields.length !== 7) people.push(damaged(place, fields.length, 'the seven of passwd(5)'));
     else if (isSystemId(uid)) system++;
     else {
-      const secret = secretOf(`${place}: ${login}`, password, secrets.get(login), notes);
-      people.push({ place, login, uid, gid, fullName: filled(gecos.split(',')[0]), home: filled(home), shell: filled(shell) ?? '/bin/sh', secret });
+      const line = secrets.get(login);
+      const status = shadowStatus(shadowFields(line ?? [login, password]));
+      const secret = status.locked === true ? ({ kind: 'none' } as const) : secretOf(`${place}: ${login}`, password, line, notes);
+      people.push({ place, login, uid, gid, fullName: filled(gecos.split(',')[0]), home: filled(home), shell: filled(shell) ?? '/bin/sh', secret, status });
     }
   }
   return { people, notes: system === 0 ? notes : [`not imported: accounts of the system (${system})`, ...notes] };
@@ -41,7 +44,6 @@ function damaged(place: string, count: number, wanted: string): Person {
 function secretOf(who: string, password: string, shadow: readonly string[] | undefined, notes: string[]): Secret | undefined {
   // `x` and `*` say that the hash is kept elsewhere.
   if (shadow === undefined) return /^[x*]?$/.test(password) ? undefined : hashSecret(password, who, notes);
-  const [, hash = '', , , , , , expires = ''] = shadow;
-  if (expires !== '') return expiringSecret(who, notes);
+  const { hash } = shadowFields(shadow);
   return hash === '' ? undefined : hashSecret(hash, who, notes);
 }

@@ -28,6 +28,19 @@ export function passwordFault(password: string): string | undefined {
   return Buffer.byteLength(password) > bytesMax ? `the password is longer than ${bytesMax} bytes` : undefined;
 }
 
+/** What exports write where they hide a password or have none. */
+const placeholders: readonly RegExp[] = [
+  /^[\s*＊∗•●○◦·∙▪■#?!._…–—x-]+$/i,
+  /^[\s*<([{_-]*(?:hidden|redacted|masked|encrypted|hashed|unchanged|no change|not set|not shown|unknown|empty|none|null|nil|n\/a|n\.a\.|tbd)[\s*>)\]}_-]*$/i,
+  // The error values of spreadsheets, the NULL of database dumps, and what PowerShell exports for a password.
+  /^(?:#(?:N\/A|NV|REF!|VALUE!|NAME\?|DIV\/0!|NUM!|NULL!|ERROR!)|\\N|System\.Security\.SecureString)$/,
+];
+
+/** Returns true for a field of a list that stands in for a password, such as `****`: everybody could guess it. */
+export function isPlaceholder(field: string): boolean {
+  return placeholders.some((placeholder) => placeholder.test(field));
+}
+
 /** Returns true for a hash of a method that Debian's crypt(3) knows and farm.yaml takes. */
 export function isUsableHash(hash: string): boolean {
   return /^\$(?:[1567y]|gy|2[aby])\$[!-9;-~]{8,400}$/.test(hash);

@@ -36,7 +36,7 @@ function nameFaults({ login, fullName, parts }: Person): readonly Fault[] {
     else fault('no login can be made of this name', 'give one in Latin letters, in a column login');
   }
   if (login !== undefined && !(/^[a-z]/.test(login) && accountNameSchema.safeParse(login).success)) {
-    fault(`"${login}" is no login`, 'write small letters, digits, - and _, at most 31, a letter first');
+    fault(`"${login}" is no login`, 'write small letters, digits, dots, - and _, at most 31, a letter first');
   }
   if (!userShape.shape.full_name.safeParse(fullName).success) {
     fault('the full name cannot be used', 'write it without colons, double quotes and backslashes, in at most 128 characters');
@@ -46,7 +46,7 @@ function nameFaults({ login, fullName, parts }: Person): readonly Fault[] {
 
 function groupFaults(group: string, { groups, imageGroups }: Pick<TakenAccounts, 'groups' | 'imageGroups'>): readonly Fault[] {
   if (!accountNameSchema.safeParse(group).success)
-    return [{ says: `"${group}" is no group's name`, remedy: 'write small letters, digits, - and _, a letter first' }];
+    return [{ says: `"${group}" is no group's name`, remedy: 'write small letters, digits, dots, - and _, a letter first' }];
   if (imageGroups === undefined || imageGroups.has(group) || groups.some(({ name }) => name === group)) return [];
   const says = `neither farm.yaml nor the image has a group ${group}${nearest(group, [...groups.map(({ name }) => name), ...imageGroups])}`;
   return [{ says, remedy: `write it into farm.yaml first: groups: { ${group}: { gid: NUMBER } }` }];

@@ -1,6 +1,7 @@
 // A person who is to become a user, as a list or a command line describes one.
+import type { AccountStatus } from '../config/account-status.ts';
 import type { PersonName } from './login-names.ts';
-import { isUsableHash } from './passwords.ts';
+import { isPlaceholder, isUsableHash } from './passwords.ts';
 
 /** The password that a person comes with. `none`: the account has no password, and is to get none. */
 export type Secret = { readonly kind: 'hash'; readonly hash: string } | { readonly kind: 'plain'; readonly text: string } | { readonly kind: 'none' };
@@ -26,6 +27,7 @@ export interface Person {
   readonly groups?: readonly string[] | undefined;
   readonly sshKeys?: readonly string[] | undefined;
   readonly secret?: Secret | undefined;
+  readonly status?: AccountStatus | undefined;
   /** The faults that reading has found. */
   readonly faults?: readonly Fault[] | undefined;
 }
@@ -52,15 +54,20 @@ export function isSystemId(text: string): boolean {
 export function hashSecret(hash: string, who: string, notes: string[]): Secret | undefined {
   if (isUsableHash(hash)) return { kind: 'hash', hash };
   if (/^[!*]/.test(hash)) {
-    notes.push(`${who} is locked, and gets no password`);
+    notes.push(`${who} has no password, and gets none`);
     return { kind: 'none' };
   }
   notes.push(`${who} cannot keep the password: nodes do not take its kind of hash`);
   return undefined;
 }
 
-/** Returns no password, with a note, for an account that expires: nodes would accept it after that day, too. */
-export function expiringSecret(who: string, notes: string[]): Secret {
-  notes.push(`${who} has a day on which the account expires, and gets no password: nodes know no such day`);
-  return { kind: 'none' };
+/** Reads a field that has a password as it is, a hash of crypt(5), or `{SCHEME}hash` (RFC 2307 5.3). Returns undefined, with a note, for a placeholder. */
+export function listedSecret(field: string | undefined, who: string, notes: string[]): Secret | undefined {
+  if (field === undefined) return undefined;
+  if (isPlaceholder(field)) {
+    notes.push(`${who} has a placeholder instead of a password: it is not imported`);
+    return undefined;
+  }
+  if (/^(?:\{[\w.-]+\}|!*\$\w+\$)/.test(field)) return hashSecret(field.replace(/^\{crypt\}/i, ''), who, notes);
+  return { kind: 'plain', text: field };
 }

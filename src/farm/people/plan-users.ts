@@ -36,10 +36,17 @@ export function planUsers(people: readonly Person[], taken: TakenAccounts): User
     const chosen = { name, uid: Number(person.uid ?? highest), group: mainGroup(person, taken), groups: [...new Set(groups)] };
     return {
       person,
-      entry: { ...chosen, fullName, sshKeys, home: home === `/home/${name}` ? undefined : home, shell: shell === '/bin/bash' ? undefined : shell },
+      entry: {
+        ...chosen,
+        ...person.status,
+        fullName,
+        sshKeys,
+        home: home === `/home/${name}` ? undefined : home,
+        shell: shell === '/bin/bash' ? undefined : shell,
+      },
     };
   });
-  return { added, known: [...known.values()], notes: groupNotes(added) };
+  return { added, known: [...known.values()], notes: [...statusNotes(added), ...stillOpenNotes(known, taken.users), ...groupNotes(added)] };
 }
 
 /** Finds the people of a list who are users: by login, unless number or name say that it is somebody else; without a login by their full name. */
@@ -99,6 +106,25 @@ function leftHomeFaults({ login = '', home = `/home/${login}` }: Person, uid: nu
 
 function mainGroup({ gid }: Person, { namedGroups }: TakenAccounts): string | undefined {
   return gid === undefined ? undefined : namedGroups.find((group) => group.gid === Number(gid))?.name;
+}
+
+function statusNotes(added: UsersPlan['added']): readonly string[] {
+  return added.flatMap(({ person: { place }, entry: { name, locked, expires } }) => {
+    if (locked === true) return [`${place}: ${name} is locked or has expired, and gets \`locked: true\`: neither a password nor an ssh key logs in`];
+    return expires === undefined ? [] : [`${place}: ${name} expires on ${expires}, on nodes too`];
+  });
+}
+
+/** An import changes no user, so it names those whom the list has closed since. */
+function stillOpenNotes(known: ReadonlyMap<Person, string>, users: readonly UserAccount[]): readonly string[] {
+  const byName = new Map(users.map((user) => [user.name, user]));
+  return [...known].flatMap(([{ place, status = {} }, name]) => {
+    const user = byName.get(name);
+    if (user?.locked === true) return [];
+    if (status.locked === true) return [`${place}: ${name} is locked or has expired, but is not locked on nodes: write \`locked: true\` in farm.yaml`];
+    if (status.expires === undefined || status.expires === user?.expires) return [];
+    return [`${place}: ${name} expires on ${status.expires}, but not on nodes: write \`expires: ${status.expires}\` in farm.yaml`];
+  });
 }
 
 function groupNotes(added: UsersPlan['added']): readonly string[] {

@@ -2,6 +2,7 @@
 import { createHmac } from 'node:crypto';
 import { type Ipv4, ipv4FromNumber, type Mac } from '../../base/addresses.ts';
 import type { RenderContext } from '../../overlay/render.ts';
+import type { UserAccount } from '../config/accounts.ts';
 import { type Farm, type FarmOption, fqdn, type Network, type Node, type Profile, serverName } from '../config/farm.ts';
 import { openmosixLines } from '../config/openmosix-setting.ts';
 import { type HostKey, hostKeySeed, hostKeyText, publicPoint } from '../config/ssh-keys.ts';
@@ -26,13 +27,20 @@ export function templateValues(farm: Farm, key: Buffer, map: string, hostKey = (
     },
     vars: farmVars(farm),
     nodes: nodesValues(farm, key, hostKey),
-    users: farm.users.map(({ fullName, password, ...user }) => ({
-      ...user,
-      ...(fullName === undefined ? {} : { fullName }),
-      ...(password === undefined ? {} : { password }),
-    })),
+    users: farm.users.map(userValues),
     groups: farm.groups,
     memberships: farm.users.flatMap((user) => user.groups.map((group) => ({ user: user.name, group }))),
+  };
+}
+
+/** Returns the values of a user. No template gets the password or the keys of a locked account. */
+function userValues({ fullName, password, ...user }: UserAccount): { readonly name: string } {
+  return {
+    ...user,
+    ...(fullName === undefined ? {} : { fullName }),
+    ...(password === undefined || user.locked === true ? {} : { password }),
+    ...(user.locked === true ? { sshKeys: [] } : {}),
+    ...(user.expires === undefined ? {} : { expiresMicroseconds: `${Date.parse(user.expires)}000` }),
   };
 }
 

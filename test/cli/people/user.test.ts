@@ -170,10 +170,65 @@ describe('farm user import', () => {
     const shadow = [`eva:${hash}:1::::::`, `old:!${hash}:1::::::`, 'des:abJnggxhB/yWI:1::::::', `temp:${hash}:1:::::20000:`];
     const { stdout } = await user('import', file('passwd', [...passwd, ...more].join('\n')), '--shadow', file('shadow', shadow.join('\n')), '--json');
     expect(account('eva')).toMatchObject({ uid: 1100, gid: 2000, fullName: 'Eva Zoe', home: '/home/staff/eva', shell: '/bin/zsh', password: hash });
-    expect(config()).toContain('  old: { uid: 1101 }\n');
+    expect(config()).toContain('  old: { uid: 1101, locked: true }\n');
     const { added, notes } = JSON.parse(stdout);
     expect([opens('des', added[2].password), account('temp')?.password]).toEqual([true, undefined]);
-    expect(notes.join('\n')).toMatch(/system \(1\)\npasswd:3: old is locked.*\npasswd:4: des cannot keep.*\npasswd:5: temp has a day.*\ngid 100 /);
+    expect(notes.join('\n')).toMatch(/system \(1\)\npasswd:4: des cannot keep.*\npasswd:3: old is locked.*\npasswd:5: temp is locked.*\ngid 100 /);
+  });
+
+  it.each([
+    ['pwdAccountLockedTime: 000001010000Z', true, undefined],
+    ['nsAccountLock: TRUE', true, undefined],
+    ['userAccountControl: 514', true, undefined],
+    ['sambaAcctFlags: [DU ]', true, undefined],
+    ['shadowExpire: 1', true, undefined],
+    ['accountExpires: 132000000000000000', true, undefined],
+    ['krbPrincipalExpiration: 20200101000000Z', true, undefined],
+    [`userPassword: {CRYPT}!${hash}`, true, undefined],
+    ['shadowExpire: 47482', undefined, '2100-01-01'],
+    ['accountExpires: 157469184000000000', undefined, '2100-01-01'],
+    ['accountExpires: 9223372036854775807\nshadowExpire: -1', undefined, undefined],
+    ['userPassword: {CRYPT}!', undefined, undefined],
+    ['userPassword: !plain', undefined, undefined],
+  ])('reads whether an account is closed, case %#', async (line, locked, expires) => {
+    await user('import', file('people.ldif', `dn: uid=eva\nuid: eva\n${line}\n`));
+    expect(account('eva')).toMatchObject({ name: 'eva' });
+    expect([account('eva')?.locked, account('eva')?.expires]).toEqual([locked, expires]);
+    if (locked === true) expect(account('eva')?.password).toBeUndefined();
+  });
+
+  it('names a user whom the list has closed since, and a locked user who gets a password', async () => {
+    const { stderr } = await user('import', file('people.ldif', 'dn: uid=bob\nuid: bob\nshadowExpire: 1\n\ndn: uid=eva\nuid: eva\nshadowExpire: 1\n'));
+    expect(stderr).toContain('bob is locked or has expired, but is not locked on nodes');
+    expect((await user('passwd', 'eva', '--make-password')).stderr).toContain('eva cannot log in until');
+    expect((await user('list')).stdout).toMatch(/\neva +1003 +locked /);
+  });
+
+  it.each(['****', '••••••••', 'xxxxxx', '-', 'N/A', '<hidden>', '***REDACTED***', '#REF!', '{SSHA}abcdefgh'])(
+    'makes a password instead of %s',
+    async (field) => {
+      const { added, notes } = JSON.parse((await user('import', file('class.csv', `login,password\neva,${field}\n`), '--json')).stdout);
+      expect([opens('eva', field), opens('eva', added[0].password)]).toEqual([false, true]);
+      expect(notes).toEqual([expect.stringContaining('class.csv:2: eva ')]);
+    },
+  );
+
+  it('keeps a hash in the password column as a hash', async () => {
+    await user('import', file('class.csv', `login,password\neva,${hash}\n`));
+    expect(opens('eva', 'kept')).toBe(true);
+  });
+
+  it('reads the letters that Windows-1252 has and Latin-1 lacks', async () => {
+    await user('import', file('class.csv', Buffer.from('name\n\x8aimon \x8eabka\nNia O\x92Dell\x80\x9f\n', 'latin1')), '--no-password');
+    expect([account('szabka')?.fullName, logins().at(-1)]).toEqual(['Šimon Žabka', expect.stringContaining('Nia O’Dell€Ÿ')]);
+  });
+
+  it('takes a login with a dot, which passwd and remove find again', async () => {
+    await user('import', file('class.csv', 'login\nida.brook\n'));
+    const [{ password }] = JSON.parse((await user('passwd', 'ida.brook', '--make-password', '--json')).stdout);
+    expect(opens('ida.brook', password)).toBe(true);
+    await user('remove', 'ida.brook');
+    expect(config()).toBe(start);
   });
 
   it('reads LDIF with folded lines and base 64', async () => {

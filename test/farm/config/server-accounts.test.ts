@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { FarmError } from '../../../src/base/errors.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
-import { withAccounts } from '../../../src/farm/config/server-account-files.ts';
+import { readServerAccounts, withAccounts } from '../../../src/farm/config/server-account-files.ts';
 import { type ServerUsers, serverAccounts, withServerAccounts } from '../../../src/farm/config/server-accounts.ts';
 import { LiveFarm } from '../../../src/farm/published/live.ts';
 
@@ -57,6 +57,7 @@ const bob = {
   groups: ['students'],
   sshKeys: [],
   password: undefined,
+  locked: true,
 };
 
 describe('accounts of the server', () => {
@@ -109,13 +110,22 @@ describe('accounts of the server', () => {
     expect(found.warnings).toEqual([expect.stringContaining(message)]);
   });
 
-  it.each([
-    [`ann:${hash}:19000:0:99999:7::20000:`, 'the account expires (chage -l ann)'],
-    ['ann:abJnggxhB/yWI:19000:0:99999:7:::', 'its hash is of an old kind'],
-  ])('%s gives no password, and a warning', (line, message) => {
+  it.each([['ann:abJnggxhB/yWI:19000:0:99999:7:::', 'its hash is of an old kind']])('%s gives no password, and a warning', (line, message) => {
     const found = serverAccounts({ ...people, passwords: true }, { ...texts, shadow: `${line}\n` });
     expect(found.users[0]?.password).toBeUndefined();
     expect(found.warnings).toEqual([expect.stringContaining(message)]);
+  });
+
+  it.each<readonly [string, object]>([
+    [`ann:!${hash}:19000:0:99999:7:::`, { locked: true }],
+    [`ann:${hash}:19000:0:99999:7::1:`, { locked: true }],
+    [`ann:${hash}:19000:0:99999:7::soon:`, { locked: true }],
+    [`ann:${hash}:100:0:90:7:30::`, { locked: true }],
+    [`ann:${hash}:100:0:90:7::-1:`, { password: hash }],
+    [`ann:${hash}:19000:0:99999:7::47482:`, { password: hash, expires: '2100-01-01' }],
+    ...['!', '!!', '*', '!*', ''].map((none) => [`ann:${none}:19000:0:99999:7:::`, {}] as const),
+  ])('%s gives %j', (line, expected) => {
+    expect(serverAccounts({ ...people, passwords: true }, { ...texts, shadow: `${line}\n` }).users[0]).toEqual({ ...ann, ...expected });
   });
 
   it('have only names, numbers and paths that farm.yaml could have, for any text of the files', () => {
@@ -224,6 +234,15 @@ describe('the files of the server', () => {
       live.close();
     }
     expect(events).toEqual(['config.loaded']);
+  });
+
+  it('are locked without `passwords` too, and a warning says if that cannot be known', () => {
+    mkdirSync(directory, { recursive: true });
+    for (const [name, text] of Object.entries(texts)) writeFileSync(join(directory, name), text);
+    const read = () => readServerAccounts(farm('users_from_server: 1000-59999'), directory);
+    expect(read()).toMatchObject({ users: [ann, bob], warnings: [] });
+    rmSync(join(directory, 'shadow'));
+    expect(read()?.warnings).toEqual([expect.stringContaining('stay open to ssh keys')]);
   });
 
   it('cause an error if they cannot be read, with a remedy for the passwords', () => {

@@ -1,0 +1,56 @@
+// Finds out from the fields of shadow(5) whether an account is closed, or when it will be. Days are counted from 1970-01-01, in UTC.
+
+/** The keys `locked` and `expires` of a user. An account that is open for good has neither. */
+export interface AccountStatus {
+  /** Nobody can log in to the account, not even with an ssh key. */
+  readonly locked?: true;
+  /** The first day on which nobody can log in, such as 2031-08-01. */
+  readonly expires?: string;
+}
+
+/** The fields as they are written. An empty field and -1 set no limit. */
+export interface ShadowFields {
+  readonly hash: string;
+  readonly lastChange: string;
+  readonly maxDays: string;
+  readonly inactiveDays: string;
+  readonly expires: string;
+}
+
+export const dayMs = 86_400_000;
+/** Administrators write 99999, a day in the year 2243, for "never". */
+const neverDay = 99_999;
+
+/** Names the fields of a line of shadow(5). */
+export function shadowFields([, hash = '', lastChange = '', , maxDays = '', , inactiveDays = '', expires = '']: readonly string[]): ShadowFields {
+  return { hash, lastChange, maxDays, inactiveDays, expires };
+}
+
+export function shadowStatus(fields: ShadowFields, nowMs = Date.now()): AccountStatus {
+  const today = Math.floor(nowMs / dayMs);
+  if (isLockedHash(fields.hash) || isInactive(fields, today)) return { locked: true };
+  const day = dayCount(fields.expires);
+  // A day that cannot be read must not leave the account open.
+  if (Number.isNaN(day) || day <= today) return { locked: true };
+  return day >= neverDay ? {} : { expires: new Date(day * dayMs).toISOString().slice(0, 10) };
+}
+
+/**
+ * Returns true for a hash behind `!`, as `usermod -L` leaves it, and for the marks of Solaris and FreeBSD.
+ * `!` and `*` alone are what an account has that never had a password, and that may be used with ssh keys.
+ */
+function isLockedHash(hash: string): boolean {
+  return /^(?:!+[^!*]|\*+\$|\*LK\*|\*LOCKED\*)/.test(hash);
+}
+
+/** Returns true if the password has been out of date for so long that pam_unix refuses every login. */
+function isInactive({ lastChange, maxDays, inactiveDays }: ShadowFields, today: number): boolean {
+  const changed = dayCount(lastChange);
+  // Day 0 only asks for a new password at the next login.
+  return changed > 0 && today > changed + dayCount(maxDays) + dayCount(inactiveDays);
+}
+
+function dayCount(field: string): number {
+  const count = Number(field);
+  return field.trim() === '' || count < 0 ? Number.POSITIVE_INFINITY : count;
+}
