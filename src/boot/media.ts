@@ -1,10 +1,13 @@
 // Writes the texts on a boot medium, which starts machines whose firmware cannot boot from the network: scripts and menus.
 import type { Ipv4 } from '../base/addresses.ts';
 import { grubWord } from './menus.ts';
-import { type BootPlan, consoleArgs, httpBase, serverArg } from './plan.ts';
+import { type BootPlan, consoleArgs, consoleLoginArgs, httpBase, serverArg } from './plan.ts';
 
 /** Files on a medium. ISOLINUX reads short names on any disc. */
 export const mediaFiles = { ipxe: 'ipxe.krn', script: 'farm.ipx', menu: 'syslinux.cfg' } as const;
+
+/** Lines with which SYSLINUX shows no prompt and takes no typed kernel arguments. */
+const noTypedArguments = 'NOESCAPE 1\nALLOWOPTIONS 0\n';
 
 /**
  * Returns the script that leads any machine to its own menu on the server, whichever DHCP server gave the address. There is no secret in it. A machine that is no
@@ -26,11 +29,11 @@ goto again
 
 /** Returns the menu with which SYSLINUX and ISOLINUX start iPXE at once, with the script as its initrd. */
 export function mediaMenu(): string {
-  return `DEFAULT farm\nLABEL farm\n  LINUX /${mediaFiles.ipxe}\n  INITRD /${mediaFiles.script}\n`;
+  return `${noTypedArguments}DEFAULT farm\nLABEL farm\n  LINUX /${mediaFiles.ipxe}\n  INITRD /${mediaFiles.script}\n`;
 }
 
 /** A medium that has the whole image. */
-export interface WholeMedium extends Pick<BootPlan, 'server' | 'httpPort' | 'kernelArgs'> {
+export interface WholeMedium extends Pick<BootPlan, 'server' | 'httpPort' | 'kernelArgs' | 'consoleLogin'> {
   /** Name and version of the image: `debian-13/4f2a90cc1b7e`. */
   readonly version: string;
   readonly root: { readonly sha256: string; readonly bytes: number };
@@ -41,10 +44,10 @@ export function wholeMediumTexts(medium: WholeMedium): { readonly rootName: stri
   const { version, root, kernelArgs } = medium;
   const rootName = `${root.sha256}.squashfs`;
   const rootArg = `farm.root=ram:medium,sha256=${root.sha256},bytes=${root.bytes},overlay=/boot/medium/${version}/overlay.tar`;
-  const args = [serverArg(medium), rootArg, ...consoleArgs, ...kernelArgs];
+  const args = [serverArg(medium), rootArg, ...consoleLoginArgs(medium), ...consoleArgs, ...kernelArgs];
   return {
     rootName,
-    syslinux: `DEFAULT farm\nLABEL farm\n  LINUX /kernel\n  INITRD /initrd\n  APPEND ${args.join(' ')}\n`,
+    syslinux: `${medium.consoleLogin === true ? '' : noTypedArguments}DEFAULT farm\nLABEL farm\n  LINUX /kernel\n  INITRD /initrd\n  APPEND ${args.join(' ')}\n`,
     grub: `search --no-floppy --set=root --file /${rootName}\nlinux /kernel ${args.map(grubWord).join(' ')}\ninitrd /initrd\nboot\n`,
   };
 }

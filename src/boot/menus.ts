@@ -31,7 +31,7 @@ export function renderMenu(menu: TextMenu, templates: MenuTemplates, farmName: s
   const line = startsKernel(plan.action) && menu !== 'autoexec' ? kernelCommandLine(passed) : words.join(' ');
   return renderTemplate(text, origin, {
     farm: { name: farmName },
-    node: { name: plan.node, mac: plan.mac ?? '', address: plan.address },
+    node: { name: plan.node, mac: plan.mac ?? '', address: plan.address, consoleLogin: plan.consoleLogin === true },
     image: plan.image,
     action: plan.action,
     // Handlebars cannot compare, so each kind of action has a value of its own.

@@ -23,6 +23,8 @@ export interface BootPlan {
   readonly image: { readonly name: string; readonly version: string };
   /** Words that the profile and the server add to the kernel command line. */
   readonly kernelArgs: readonly string[];
+  /** True if whoever sits at the node may be root: in the loader, and in the initramfs after a failure. */
+  readonly consoleLogin?: boolean;
   /** The way to the root. `ram`: the image's root in one file, fetched whole; `sha256` is in hex. */
   readonly root: { readonly kind: 'nfs' } | { readonly kind: 'ram'; readonly file: string; readonly sha256: string; readonly bytes: number };
   readonly loader: LoaderChoice;
@@ -42,8 +44,7 @@ export function scriptPath(node: string): string {
 }
 
 /**
- * Returns the path of the tar with the files that a node whose root is in memory has besides the image. The tar holds the farm's key, and is for that node
- * only.
+ * Returns the path of the tar with the files that a node whose root is in memory has besides the image. The tar is for that node only.
  */
 function overlayPath(node: string): string {
   return `/boot/${node}/overlay.tar`;
@@ -116,6 +117,11 @@ function actionArgs({ action, node }: BootPlan): readonly string[] {
 
 export const consoleArgs: readonly string[] = ['console=ttyS0,115200', 'console=tty0'];
 
+/** Returns the word with which the initramfs offers a shell after a failure, if the profile has `console_login`. */
+export function consoleLoginArgs({ consoleLogin }: Pick<BootPlan, 'consoleLogin'>): readonly string[] {
+  return consoleLogin === true ? ['farm.console_login'] : [];
+}
+
 export function serverArg({ server, httpPort }: Pick<BootPlan, 'server' | 'httpPort'>): string {
   return `farm.server=${server}${httpPort === 80 ? '' : `:${httpPort}`}`;
 }
@@ -127,6 +133,7 @@ export function kernelArguments(plan: BootPlan): readonly string[] {
     serverArg(plan),
     ...rootArgs(plan),
     ...actionArgs(plan),
+    ...consoleLoginArgs(plan),
     ...consoleArgs,
     ...plan.kernelArgs,
   ];

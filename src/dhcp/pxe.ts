@@ -232,6 +232,11 @@ function uuidOf(value: Buffer | undefined): string | undefined {
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
 }
 
+/** Returns true for farm's initramfs, whatever has loaded it. */
+export function isInitramfs(client: Pick<BootClient, 'vendorClass'>): boolean {
+  return client.vendorClass === 'farm-initramfs' || startsFromMedium(client);
+}
+
 /** Returns true for farm's initramfs on a medium that has the whole image. Its request begins a boot, as that of a ROM does. */
 export function startsFromMedium({ vendorClass }: Pick<BootClient, 'vendorClass'>): boolean {
   return vendorClass === 'farm-medium';

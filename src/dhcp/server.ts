@@ -35,7 +35,7 @@ export interface DhcpServerOptions {
   readonly leases: Leases & { stable(): Promise<void> };
   readonly log: Log;
   /** Called for every request that the rules decided on, answered or not, once its reply is sent. */
-  readonly observe?: (exchange: DhcpExchange) => void;
+  readonly observe?: (exchange: DhcpExchange, sourcePort: number) => void;
   readonly clock: Clock;
 }
 
@@ -225,7 +225,7 @@ class DhcpServer {
     const context: DhcpContext = { server: address, names: this.names, questions, leases, now: clock.now(), port: source.port67 ? 67 : 4011 };
     const reply = answerDhcp(request, context);
     if (reply.kind === 'silence') {
-      this.report(reply.exchange, undefined);
+      this.report(reply.exchange, source, undefined);
       return;
     }
     const outgoing: Outgoing = { reply, bytes: encodePacket(reply.packet), source };
@@ -244,12 +244,12 @@ class DhcpServer {
         if (error !== null) this.sendFailed(to, exchange, error);
       });
     const taken = deliver(bytes, packet, route, source, { server: address, serverPort: this.serverPort, clientPort, frames, sendDatagram });
-    this.report(exchange, taken);
+    this.report(exchange, source, taken);
   }
 
-  private report(exchange: DhcpExchange, route: Route['kind'] | undefined): void {
+  private report(exchange: DhcpExchange, source: Source, route: Route['kind'] | undefined): void {
     this.log.exchange(exchange, route);
-    this.options.observe?.(exchange);
+    this.options.observe?.(exchange, source.port);
   }
 
   private sendFailed(to: UdpAddress, exchange: DhcpExchange, error: Error): void {

@@ -121,7 +121,7 @@ function loaderDisc(farm: Farm, script: string): Disc {
   return { disc: biosLoader(script), uefi: { 'EFI/BOOT/BOOTX64.EFI': { from: uefiLoader(farm) }, 'autoexec.ipxe': script } };
 }
 
-async function wholeDisc({ directory, httpPort }: Farm, { server }: Network, { image, kernelArgs }: Profile): Promise<Disc> {
+async function wholeDisc({ directory, httpPort }: Farm, { server }: Network, { image, kernelArgs, consoleLogin }: Profile): Promise<Disc> {
   const images = new Images(directory, []);
   const version = images.current(image);
   const root = version === undefined ? undefined : images.packedRoot(version);
@@ -131,7 +131,7 @@ async function wholeDisc({ directory, httpPort }: Farm, { server }: Network, { i
   const initramfs = await run('zstd', ['--decompress', '--stdout', '--quiet', '--', part('initramfs').from]);
   if (!['ram:medium', '/isofs.ko'].every((text) => initramfs.includes(text)))
     throw new FarmError('media.image', `image ${version} cannot read a CD or stick`, `with disk among the modules of its recipe: farm image build ${image}`);
-  const { rootName, syslinux, grub } = wholeMediumTexts({ server, httpPort, kernelArgs, version, root });
+  const { rootName, syslinux, grub } = wholeMediumTexts({ server, httpPort, kernelArgs, consoleLogin, version, root });
   // GRUB looks for its menu on the disc if that is a CD, and beside itself on a stick.
   return {
     disc: { kernel: part('kernel'), initrd: part('initramfs'), [rootName]: part(root.file), [mediaFiles.menu]: syslinux, 'grub/grub.cfg': grub },

@@ -40,6 +40,7 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
     httpPort: farm.httpPort,
     image,
     kernelArgs: [...profile.kernelArgs, ...sources.kernelArgs],
+    consoleLogin: profile.consoleLogin,
     root,
     loader: profile.loader,
     action: sources.ordered?.(node) ?? profile.boot,

@@ -63,8 +63,9 @@ export function farmRoutes({ live, images, status, page, actions, sightings, han
     return request.path === reportPath ? sightings.takeReport(request, node) : sightings.takeStage(request, node);
   };
 
-  const file = async (path: string, client: Ipv4): Promise<HttpAnswer | undefined> => {
-    const own = nodeFile(live, images, path, client);
+  const file = async (request: HttpRequest, client: Ipv4): Promise<HttpAnswer | undefined> => {
+    const path = request.path.slice(1);
+    const own = nodeFile({ live, images, access: sightings.overlayAccess }, request, client);
     if (own !== undefined) return own;
     // ROMs that take no menu know TFTP only. A request by HTTP must not use up a boot action.
     if (menuRequest(path)?.menu === 'nbi') return { kind: 'error', status: 404, message: 'Net boot images go out by TFTP' };
@@ -97,7 +98,7 @@ export function farmRoutes({ live, images, status, page, actions, sightings, han
     if (named !== undefined) return named;
     if (client === undefined) return ordered(request);
     if (page.has(path)) return page.answer(request);
-    return isRoutine(path) ? told(request, client) : file(path.slice(1), client);
+    return isRoutine(path) ? told(request, client) : file(request, client);
   };
 }
 

@@ -143,7 +143,7 @@ class FarmServer implements Service {
         (node) => sightings.cardInUse(node),
       ),
       leases: this.leases,
-      observe: (exchange) => this.observe(exchange),
+      observe: (exchange, sourcePort) => this.observe(exchange, sourcePort),
       routes: this.routes,
       isRoutine: (path) => isRoutine(path) || page.has(path),
       handOut: handed,
@@ -270,7 +270,8 @@ class FarmServer implements Service {
     });
   }
 
-  private observe(exchange: DhcpExchange): void {
+  private observe(exchange: DhcpExchange, sourcePort: number): void {
+    this.sightings.overlayAccess.noteDhcp(exchange, sourcePort);
     const { boots } = this.sightings.asked(exchange);
     this.noteAnswer(exchange, boots);
     const { name: node, address } = exchange.host ?? {};

@@ -33,7 +33,7 @@ export interface Shared {
   readonly live: LiveFarm;
   readonly questions: DhcpQuestions;
   readonly leases: LeaseStore;
-  readonly observe: (exchange: DhcpExchange) => void;
+  readonly observe: (exchange: DhcpExchange, sourcePort: number) => void;
   readonly routes: HttpRoutes;
   /** Returns true for paths whose requests are logged as details only. */
   readonly isRoutine: (path: string) => boolean;

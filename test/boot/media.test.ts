@@ -1,7 +1,7 @@
 // Tests the texts on a boot medium; test/machines/media.test.ts starts machines from one.
 import { expect, it } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
-import { mediaFiles, mediaMenu, mediaScript } from '../../src/boot/media.ts';
+import { mediaFiles, mediaMenu, mediaScript, wholeMediumTexts } from '../../src/boot/media.ts';
 import { menuRequest } from '../../src/boot/search-order.ts';
 
 it('the script leads a machine to the menu of its card on the given server and port', () => {
@@ -16,4 +16,10 @@ it('the script leads a machine to the menu of its card on the given server and p
 it('the menu starts iPXE with the script, both under names that every disc can have', () => {
   expect(mediaMenu()).toContain(`LINUX /${mediaFiles.ipxe}\n  INITRD /${mediaFiles.script}\n`);
   for (const name of Object.values(mediaFiles)) expect(name).toMatch(/^[a-z]{1,8}\.[a-z]{3}$/);
+});
+
+it('a medium takes no typed kernel arguments, unless it has a whole image of a profile with console_login', () => {
+  const medium = { server: ipv4('10.11.0.1'), httpPort: 80, kernelArgs: [], version: 'debian-13/0123456789ab', root: { sha256: 'ab', bytes: 1 } };
+  for (const menu of [mediaMenu(), wholeMediumTexts(medium).syslinux]) expect(menu).toMatch(/^NOESCAPE 1\nALLOWOPTIONS 0\n/);
+  expect(wholeMediumTexts({ ...medium, consoleLogin: true }).syslinux).toMatch(/^DEFAULT .* farm\.console_login /s);
 });

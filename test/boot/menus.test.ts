@@ -75,3 +75,12 @@ it("a word that GRUB's shell would change is quoted", () => {
   expect(renderMenu('grub', templates, 'lab', { ...plan, kernelArgs })).toContain(` plain=1,a:b 'a;b' 'x=$y' 'it'\\''s' '"q"';`);
   expect(renderMenu('pxelinux', templates, 'lab', { ...plan, kernelArgs })).toContain(` plain=1,a:b a;b x=$y it's "q"\n`);
 });
+
+it('PXELINUX takes typed arguments, and the initramfs offers a shell, only with console_login', () => {
+  const locked = renderMenu('pxelinux', templates, 'lab', plan);
+  expect(locked).toContain('\nNOESCAPE 1\nALLOWOPTIONS 0\n');
+  expect(locked).not.toContain('farm.console_login');
+  const open = renderMenu('pxelinux', templates, 'lab', { ...plan, consoleLogin: true });
+  expect(open).not.toMatch(/NOESCAPE|ALLOWOPTIONS/);
+  expect(open).toContain(' farm.console_login ');
+});

@@ -148,8 +148,10 @@ describe('the initramfs', () => {
     const { port } = server.address() as AddressInfo;
     machine = new Machine(`farm.server=10.0.2.2:${port} farm.root=10.0.2.2:/none,port=1 quiet`, ['virtio-net-pci,mac=52:54:00:00:00:07']);
     await machine.until(/cannot boot: .*Connection refused/);
-    await machine.until(/trying again in 2 s; press Enter for a shell/);
-    await machine.until(/trying again in 4 s; press Enter for a shell/);
+    await machine.until(/trying again in 2 s\r/);
+    // Without farm.console_login Enter gives no shell, in which the boot would wait.
+    machine.type('');
+    await machine.until(/trying again in 4 s\r/);
     while (urls.length < 2) await once(server, 'stage');
     await new Promise((resolve) => server.close(resolve));
     expect(urls[0]).toBe('/stage?stage=initramfs&mac=52:54:00:00:00:07&detail=address+10.0.2.15+on+eth0');
@@ -171,10 +173,10 @@ describe('the initramfs', () => {
   });
 
   test('waits for a card for ever without one, and tells so', async () => {
-    machine = new Machine('farm.root=10.0.2.2:/none quiet', []);
+    machine = new Machine('farm.root=10.0.2.2:/none farm.console_login quiet', []);
     await machine.until(/waiting for a network card/);
     await machine.until(/no network card has a link; cards: /);
-    await machine.until(/trying again in 2 s/);
+    await machine.until(/trying again in 2 s; press Enter for a shell/);
     await machine.until(/waiting for a network card/);
   });
 

@@ -198,6 +198,12 @@ describe('a root in memory', () => {
     renameSync(whole, packed);
     await far(['ram'], isUp);
     expect(await onConsole(lab, 'ram', 'hostname; findmnt -nro FSTYPE /')).toBe('ram\noverlay');
+    // The boot has got the secrets. A process of the running node gets the overlay without them.
+    const key = await onConsole(lab, 'ram', 'head -n 1 /etc/farm/key');
+    expect(key).toMatch(/^[0-9a-f]{64}$/);
+    const download = `exec 3<>/dev/tcp/10.11.0.1/80; printf "GET /boot/ram/overlay.tar HTTP/1.0\\r\\n\\r\\n" >&3; cat <&3 >/tmp/overlay`;
+    const counts = `grep -ac 'HTTP/1.1 200 OK' /tmp/overlay; grep -ac -e ${key} -e 'BEGIN OPENSSH PRIVATE' /tmp/overlay; rm /tmp/overlay`;
+    expect(await onConsole(lab, 'ram', `bash -c '${download}'; ${counts}`)).toBe('1\n0');
   });
 
   it('needs the server no more, and its node reports to the one that comes back', async () => {

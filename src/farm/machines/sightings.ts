@@ -22,6 +22,7 @@ import { CommonInstructions } from './common-instructions.ts';
 import { LastCards } from './last-cards.ts';
 import { Observatory } from './observatory.ts';
 import { type BootStage, beginsBoot, type SeenMachine } from './observed.ts';
+import { OverlayAccess } from './overlay-access.ts';
 import { type FarmStatus, farmStatus } from './status.ts';
 import { Orders } from './waiting-orders.ts';
 
@@ -33,6 +34,9 @@ const detailMax = 200;
 
 /** Stages that a node may report itself. Any other word is a step of its initramfs. */
 const toldStages: readonly BootStage[] = ['failed', 'root', 'up', 'leaving'];
+
+/** Stages in which a node has left its initramfs. */
+const runningStages: readonly BootStage[] = ['root', 'agent', 'up', 'leaving'];
 
 /** Names of failed units in the detail of a node, and their length: one line of the status table. */
 const namedMax = 3;
@@ -47,6 +51,7 @@ export const operatingSystem = 'an operating system';
 export class Sightings {
   /** Orders of `farm ctl`, which agents get in the answers to their reports. */
   readonly orders: Orders;
+  readonly overlayAccess: OverlayAccess;
   private readonly live: LiveFarm;
   private readonly clock: Clock;
   private readonly log: Log;
@@ -62,6 +67,7 @@ export class Sightings {
     this.clock = clock;
     this.log = log;
     this.observatory = new Observatory(live.directory, log);
+    this.overlayAccess = new OverlayAccess(clock);
     this.orderKey = orderKey(nodesKey(live.key));
     this.orders = new Orders(this.orderKey, clock.now());
     this.cards = new LastCards(this.observatory.all());
@@ -91,6 +97,7 @@ export class Sightings {
     const node = client === undefined ? undefined : this.live.published.byAddress.get(client);
     const mac = node === undefined ? undefined : this.cards.of(node);
     if (mac !== undefined) this.note(mac, stage, client, detail);
+    if (node !== undefined && runningStages.includes(stage)) this.overlayAccess.noteRunning(node.name);
     return node;
   }
 

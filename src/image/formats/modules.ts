@@ -17,6 +17,8 @@ export interface ModuleIndex {
 interface ModuleClass {
   /** Directories of which every module is taken. */
   readonly directories: readonly string[];
+  /** Prefixes of names of which every module is taken. */
+  readonly prefixes?: readonly string[];
   /** Modules that the kernel may lack, because it was configured without the hardware. */
   readonly optional: readonly string[];
   /** Modules without which the class is of no use; they may be built into the kernel. */
@@ -38,6 +40,7 @@ export const moduleClasses = {
   /** Disks of PCs and of virtual machines, and their file systems, for the program that `farm boot NODE reinstall` runs; and boot media. */
   disk: {
     directories: [],
+    prefixes: ['pata_'],
     optional: [
       'ahci',
       'ata_piix',
@@ -127,13 +130,13 @@ export function selectModules(index: ModuleIndex, choice: ModuleChoice): string[
     if (chosen.has(path)) continue;
     chosen.add(path);
     open.push(...(index.needs.get(path) ?? []));
-    for (const module of index.before.get(moduleName(path)) ?? []) open.push(...pathOf(index, module));
+    for (const name of index.before.get(moduleName(path)) ?? []) open.push(...providersOf(index, name));
   }
   return [...chosen].sort();
 }
 
 function membersOf(index: ModuleIndex, name: ModuleClassName): string[] {
-  const { directories, optional, required }: ModuleClass = moduleClasses[name];
+  const { directories, prefixes = [], optional, required }: ModuleClass = moduleClasses[name];
   const missing = required.find((module) => !index.paths.has(module) && !index.builtin.has(module));
   if (missing !== undefined) {
     throw new FarmError(
@@ -143,7 +146,14 @@ function membersOf(index: ModuleIndex, name: ModuleClassName): string[] {
     );
   }
   const below = [...index.needs.keys()].filter((path) => directories.some((directory) => path.startsWith(`${directory}/`)));
-  return [...below, ...[...optional, ...required].flatMap((module) => pathOf(index, module))];
+  const prefixed = [...index.paths].filter(([module]) => prefixes.some((prefix) => module.startsWith(prefix))).map(([, path]) => path);
+  return [...below, ...prefixed, ...[...optional, ...required].flatMap((module) => pathOf(index, module))];
+}
+
+/** Returns the modules that a soft dependency names. It may be an alias: `crc32c` stands for crc32c_generic and crc32c_intel (modprobe.d(5)). */
+function providersOf(index: ModuleIndex, name: string): string[] {
+  const aliased = index.aliases.filter(([alias]) => alias.replaceAll('-', '_') === name).map(([, module]) => module);
+  return [name, ...aliased].flatMap((module) => pathOf(index, module));
 }
 
 function pathOf(index: ModuleIndex, module: string): string[] {

@@ -12,14 +12,18 @@ const overlayBytesMax = 64 << 20;
 
 /**
  * Returns every object that `client` sees in `base` and that the image's squashfs does not have under that name. Sorted by path; the same base and client
- * give the same bytes. Throws `FarmError` `overlay.size`.
+ * give the same bytes. `world-readable` leaves out what some user of the node cannot read. Throws `FarmError` `overlay.size`.
  */
-export function overlayArchive(base: Base, client: TagClient): Buffer {
+export function overlayArchive(base: Base, client: TagClient, files: 'all' | 'world-readable' = 'all'): Buffer {
   const root = base.object(base.root);
   const found: { readonly path: string; readonly object: BaseObject }[] = [];
+  const included = (id: number): BaseObject | undefined => {
+    const object = base.object(id);
+    return object !== undefined && (files === 'all' || isWorldReadable(object)) ? object : undefined;
+  };
   const walk = (directory: BaseObject, path: string, whole: boolean): void => {
     for (const { name, id } of directory.directory?.visible(client, 0) ?? []) {
-      const object = base.object(id);
+      const object = included(id);
       if (object === undefined) continue;
       const at = path === '' ? name : `${path}/${name}`;
       // The object's own name does not decide, because a hard link has several: a version of a file is seen under another name than it is stored under.
@@ -37,6 +41,12 @@ export function overlayArchive(base: Base, client: TagClient): Buffer {
     throw new FarmError('overlay.size', `the overlays of ${client.host} have ${Math.round(bytes / 1e6)} MB, too much for a root in memory`, remedy);
   }
   return Buffer.concat([...found.flatMap(({ path, object }) => record(path, object)), tarEnd]);
+}
+
+/** Returns true if owner, group and others all may read the object, and search it if it is a directory. */
+function isWorldReadable({ kind, mode }: BaseObject): boolean {
+  const needed = kind === 'directory' ? 0o555 : 0o444;
+  return (mode & needed) === needed;
 }
 
 function record(path: string, object: BaseObject): readonly Buffer[] {

@@ -47,6 +47,17 @@ describe('the modules of an initramfs', () => {
     ]);
   });
 
+  test('for disks include the PATA drivers, and every module that has the alias of a soft dependency', () => {
+    const wanted = ['kernel/arch/x86/crypto/crc32c-intel.ko', 'kernel/crypto/crc32c_generic.ko', 'kernel/drivers/ata/pata_via.ko', 'kernel/fs/ext4/ext4.ko'];
+    const kernel = readModuleIndex({
+      dep: [...wanted, 'kernel/crypto/md4.ko'].map((path) => `${path}:\n`).join(''),
+      builtin: '',
+      softdep: 'softdep ext4 pre: crypto-crc32c\n',
+      alias: 'alias crypto-crc32c crc32c_intel\nalias crypto-crc32c crc32c_generic\nalias crypto-md4 md4\n',
+    });
+    expect(selectModules(kernel, ['disk'])).toEqual(wanted);
+  });
+
   test('include every wired card and PHY and the modules to load before them, and no wireless card', () => {
     expect(selectModules(index, ['ethernet'])).toEqual([
       'kernel/drivers/dca/dca.ko.xz',

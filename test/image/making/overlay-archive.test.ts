@@ -74,3 +74,19 @@ describe('the overlay archive of a node', () => {
     expect(() => overlayArchive(huge, n1)).toThrow(/100 MB/);
   });
 });
+
+test('the world-readable archive lacks what some user of the node cannot read', () => {
+  const closed = imageBase('debian-13/000000000000', imageRoot, parseMtree(Buffer.from(`${mtree}./root type=dir mode=0700 uid=0 gid=0 time=5.0\n`, 'latin1')));
+  const files = [overlay('etc/open', 'public'), overlay('etc/key', 'secret', 0o600), overlay('etc/shadow', 'secret', 0o640), overlay('root/note', 'secret')];
+  const layers = graft(closed, files);
+  expect(
+    overlayArchive(layers, n1)
+      .toString()
+      .match(/secret/g),
+  ).toHaveLength(3);
+  expect(
+    overlayArchive(layers, n1, 'world-readable')
+      .toString()
+      .match(/secret|public/g),
+  ).toEqual(['public']);
+});
