@@ -17,7 +17,12 @@ function keyFile(directory: string): string {
 /** Makes the secret, for `farm init`. An earlier secret stays, unless a crash or a full disk has left half of it. */
 export function makeKey(directory: string): void {
   const path = keyFile(directory);
-  if (!existsSync(path) || !shape.test(readFileSync(path, 'utf8').trim())) replaceFile(path, `${randomBytes(32).toString('hex')}\n`, 0o600);
+  if (!existsSync(path) || !shape.test(readFileSync(path, 'utf8').trim())) replaceKey(directory);
+}
+
+/** Writes a new secret, which changes every key that is derived from it. */
+export function replaceKey(directory: string): void {
+  replaceFile(keyFile(directory), `${randomBytes(32).toString('hex')}\n`, 0o600);
 }
 
 /** Reads the secret. Throws `FarmError` `key.missing`, `key.invalid`. */

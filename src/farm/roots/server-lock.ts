@@ -21,11 +21,7 @@ export interface ServerWork {
 /** Lets the running server do the work, or does it here. Throws `private.refused`. */
 export async function byServerOrHere(farm: string, work: ServerWork, clock: Clock): Promise<void> {
   if (await doneByServer(farm, work)) return;
-  const routes = async () => ({ kind: 'error', status: 503, message: `${work.meanwhile}: try again` }) as const;
-  const lock = await startHttpServer({ socketPath: controlSocket(farm), routes, log: () => {}, clock }).catch((error: unknown) => {
-    if (error instanceof FarmError && error.code === 'port.taken') return undefined; // a server that has started in between
-    throw error;
-  });
+  const lock = await lockServer(farm, work.meanwhile, clock);
   if (lock === undefined) {
     if (await doneByServer(farm, work)) return;
     throw new FarmError('private.refused', 'a server starts or ends at this moment', 'try again');
@@ -35,6 +31,15 @@ export async function byServerOrHere(farm: string, work: ServerWork, clock: Cloc
   } finally {
     await lock.close();
   }
+}
+
+/** Takes the server's lock, so that no server can start until it is closed. Returns undefined if a server has it. */
+export async function lockServer(farm: string, meanwhile: string, clock: Clock): Promise<{ close(): Promise<void> } | undefined> {
+  const routes = async () => ({ kind: 'error', status: 503, message: `${meanwhile}: try again` }) as const;
+  return await startHttpServer({ socketPath: controlSocket(farm), routes, log: () => {}, clock }).catch((error: unknown) => {
+    if (error instanceof FarmError && error.code === 'port.taken') return undefined;
+    throw error;
+  });
 }
 
 /** Asks the running server to do the work. Returns false if no server runs. */
