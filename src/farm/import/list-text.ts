@@ -1,6 +1,7 @@
 // Makes text of the bytes of a list: UTF-8, UTF-16 or Windows-1252, with any line ends. Workbooks and other binary files are refused.
-import { decodeWindows1252 } from '../../base/windows-1252.ts';
+
 import { invalid } from './imported.ts';
+import { decodeWindows1252 } from './windows-1252.ts';
 
 /** Returns the text with line feeds only, and without characters that control a terminal. Throws `import.invalid`. */
 export function listText(bytes: Buffer, source: string): string {
