@@ -60,7 +60,7 @@ function namesIn(directory: string): readonly string[] {
   return readdirSync(directory).filter((name) => !name.includes('\uFFFD'));
 }
 
-/** One entry is enough. The others are there in case it is removed before restic starts. */
+/** Number of entries of a linked directory that are named. One is enough; the others are there in case it is removed before restic starts. */
 const entriesNamed = 16;
 
 /** Returns further targets for `restic backup`. restic stores a symlink as a directory, with all its entries, if a target lies below it. */

@@ -94,7 +94,7 @@ export async function openOrMake(repository: Repository, farm: string, mayMake: 
   } catch (error) {
     if (!isMissing(error)) throw error;
     if (!mayMake) {
-      const hint = 'mount its disk; to begin anew there, such as on a new disk, add --init';
+      const hint = 'mount its disk; to start over there, such as on a new disk, add --init';
       throw new FarmError('backup.missing', `there are no backups in ${repository.location}, but this farm has made some there`, hint, error);
     }
     await restic(repository, ['init', '--quiet'], { signal });

@@ -143,7 +143,7 @@ export function timeText(time: number): string {
   return new Date(time).toISOString().slice(0, 19).replace('T', ' ');
 }
 
-/** What restic says of a file for which the disk has no room. */
+/** Matches the error of restic for a file for which the disk has no room. */
 const noRoom = /: (no space left on device|disk quota exceeded)/i;
 
 /**

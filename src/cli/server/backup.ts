@@ -28,7 +28,7 @@ export function backupCommand(): Command {
   return new Command('backup')
     .description('back up images, shared files, state and what nodes have written, while they work; encrypted, and only what is new')
     .option(...toOption)
-    .option('--init', 'begin anew in a place whose earlier backups are gone, such as a new disk')
+    .option('--init', 'start over in a place whose earlier backups are gone, such as a new disk')
     .action(async (options: BackupOptions, command: Command) => makeBackup(farmDirectory(command), options))
     .addCommand(list);
 }

@@ -105,7 +105,7 @@ function addHost(list: MachineList, host: Declaration, classes: ReadonlyMap<Mac 
   }));
 }
 
-/** Of several addresses dhcpd gives the one of the network that the host asks in. If none fits, the first is returned, so that its refusal is reported. */
+/** Returns the address in one of the farm's networks, as dhcpd would choose it. If none fits, returns the first, so that its refusal is reported. */
 function fittingAddress(addresses: readonly string[], fits: Fits): string | undefined {
   if (addresses.length < 2) return addresses[0];
   const fitting = addresses.find((text) => {

@@ -28,7 +28,7 @@ export function passwordFault(password: string): string | undefined {
   return Buffer.byteLength(password) > bytesMax ? `the password is longer than ${bytesMax} bytes` : undefined;
 }
 
-/** What exports write where they hide a password or have none. */
+/** Placeholders that exports write where they hide a password or have none. */
 const placeholders: readonly RegExp[] = [
   /^[\s*＊∗•●○◦·∙▪■#?!._…–—x-]+$/i,
   /^[\s*<([{_-]*(?:hidden|redacted|masked|encrypted|hashed|unchanged|no change|not set|not shown|unknown|empty|none|null|nil|n\/a|n\.a\.|tbd)[\s*>)\]}_-]*$/i,
