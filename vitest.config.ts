@@ -1,6 +1,10 @@
 // Projects that CI runs: unit (no root, about a minute), interop (other people's clients, needs root), boot and boot-alone (QEMU). Long ones, of half an hour and more, are asked for.
 import { defineConfig } from 'vitest/config';
 
+/** Vite does not implement `import ... with { type: 'text' }`, by which the programs of src/helpers/ are embedded. */
+const plugins = [
+  { name: 'text', transform: (text: string, path: string) => (/\.(pl|pm|sh)$/.test(path) ? `export default ${JSON.stringify(text)};` : undefined) },
+];
 const setupFiles = ['test/support/bounded-processes.ts'];
 /** Vitest gives `expect.poll` one second, which a busy machine does not keep. A poll that succeeds ends at once. */
 const expect = { poll: { timeout: 15_000 } };
@@ -47,6 +51,6 @@ export default defineConfig({
       },
       { test: { ...machines, name: 'boot-alone', include: clusters, maxWorkers: 1, sequence: { groupOrder: 3 } } },
       { test: { ...machines, name: 'long', include: ['test/long/**/*.test.ts'], fileParallelism: false } },
-    ],
+    ].map((project) => ({ ...project, plugins })),
   },
 });

@@ -15,7 +15,9 @@ await build({
     {
       name: 'imports stay',
       setup: (plugin) =>
-        plugin.onResolve({ filter: /./ }, ({ kind, path }) => (kind === 'entry-point' ? undefined : { path: path.replace(/\.ts$/, '.js'), external: true })),
+        plugin.onResolve({ filter: /./ }, ({ kind, path, with: { type } }) =>
+          kind === 'entry-point' || type === 'text' ? undefined : { path: path.replace(/\.ts$/, '.js'), external: true },
+        ),
     },
   ],
 });

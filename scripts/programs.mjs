@@ -38,7 +38,7 @@ try {
     const places = programs.filter((program) => program.language === language).map(({ place }) => place);
     run('shellcheck', [`--shell=${shell}`, `--exclude=${Object.keys(exclusions)}`, ...places]);
   }
-  for (const { place } of programs.filter(({ language }) => language === 'perl')) run('perl', ['-Mstrict', '-wc', place]);
+  for (const { place } of programs.filter(({ language }) => language === 'perl')) run('perl', [`-I${join(top, 'src/helpers')}`, '-Mstrict', '-wc', place]);
 } finally {
   rmSync(work, { recursive: true });
 }

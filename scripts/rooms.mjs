@@ -4,6 +4,7 @@ import { ast, defineRule, registerDiagnostic } from '@biomejs/runtime/plugin';
 
 /** The folders, from the lowest to the highest. Folders on one line may not import from each other. A file in this list counts as a folder of its own. */
 const floors = [
+  ['helpers'],
   ['base'],
   ['base/network', 'overlay/tags', 'cluster/map', 'lab'],
   ['tree', 'rpc', 'dhcp', 'ndp', 'ntp', 'tftp', 'cluster'],

@@ -1,6 +1,9 @@
 // Keeps threads asleep that criu would wake. They wait in a system call with a time limit, whose state the kernel shows to nobody.
 // criu ends such a call with EINTR, in its images (mending.ts) and in the process that it leaves behind. Numbers and registers are those of x86-64.
+
+import { perlProgram } from '../../base/perl.ts';
 import { run } from '../../base/processes.ts';
+import restartSleep from '../../helpers/restart-sleep.pl' with { type: 'text' };
 import type { Cgroup } from './cgroup.ts';
 import { textNow } from './processes.ts';
 
@@ -48,24 +51,8 @@ export function wouldBeWoken(cgroup: Cgroup): boolean {
   return sleepersOf(cgroup.threads()).some(({ call }) => call !== calls.futex);
 }
 
-/** Takes pairs of a thread and its call, and changes the registers as `waitingAgain` of mending.ts does in the images: ptrace(2). Threads may have ended. */
-const againScript = /* perl */ `my ($r10, $rax, $rdx, $rsi, $rdi, $rip, $cs) = (7, 10, 12, 13, 14, 16, 17);
-while (my ($thread, $call) = map { $_ + 0 } splice(@ARGV, 0, 2)) {
-  my $bytes = "\\0" x 216;
-  syscall(101, 0x4206, $thread, 0, 0) == 0 && syscall(101, 0x4207, $thread, 0, 0) == 0 && syscall(61, $thread, 0, 0x40000000, 0) > 0 or next;
-  my @all = syscall(101, 12, $thread, 0, $bytes) == 0 ? unpack("q27", $bytes) : next;
-  if ($all[$rax] == -4 && $all[$cs] == 0x33) {
-    @all[$rax, $rip] = ($call, $all[$rip] - 2);
-    $all[$rdi] = $all[$rsi] if $call == 35 && $all[$rsi];
-    $all[$rdx] = $all[$r10] if $call == 230 && $all[$r10];
-    $bytes = pack("q27", @all);
-    syscall(101, 13, $thread, 0, $bytes);
-  }
-  syscall(101, 17, $thread, 0, 0);
-}`;
-
 /** Makes threads that criu has woken, and that are still frozen, call again when they are thawed. */
 export async function letSleepOn(sleepers: readonly Sleeper[]): Promise<void> {
   if (sleepers.length > 0 && process.arch === 'x64')
-    await run('perl', ['-e', againScript, ...sleepers.flatMap(({ thread, call }) => [thread, call].map(String))]);
+    await run('perl', ['-e', perlProgram(restartSleep), ...sleepers.flatMap(({ thread, call }) => [thread, call].map(String))]);
 }

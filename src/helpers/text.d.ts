@@ -1,0 +1,13 @@
+// Types for importing the programs in this directory `with { type: 'text' }`. The build embeds their text.
+declare module '*.pl' {
+  const text: string;
+  export default text;
+}
+declare module '*.pm' {
+  const text: string;
+  export default text;
+}
+declare module '*.sh' {
+  const text: string;
+  export default text;
+}
