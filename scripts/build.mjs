@@ -63,7 +63,7 @@ const page = await build({
 const cli = await build({
   ...common,
   target: 'node20',
-  entryPoints: ['cli/main', 'farm/nfs-process', 'farm/aside-thread', 'lab/supervisor'].map((name) => join(top, `src/${name}.ts`)),
+  entryPoints: ['cli/main', 'server/nfs-process', 'farm/aside-thread', 'lab/supervisor'].map((name) => join(top, `src/${name}.ts`)),
   outbase: join(top, 'src'),
   outdir: join(top, 'dist'),
   chunkNames: 'parts/[name]-[hash]',

@@ -116,7 +116,7 @@ function overrides(root) {
 
 /** Writes the unit for the farm in `farmDirectory`. For a farm elsewhere, and for more farms, `farm unit` makes units. */
 async function service(root, share) {
-  const { unitText } = /** @type {typeof import('../src/farm/unit.ts')} */ (await import(join(share, 'dist/farm/unit.js')));
+  const { unitText } = /** @type {typeof import('../src/farm/systemd/unit.ts')} */ (await import(join(share, 'dist/farm/systemd/unit.js')));
   // The package does not know farm.yaml, so the unit has to allow what a farm with shared paths needs: nodes make device files there.
   const any = { directory: farmDirectory, name: farmDirectory, profiles: [{ shared: ['/'] }], usersFromServer: undefined };
   write(join(root, 'usr/lib/systemd/system/farm.service'), unitText(any, { program: ['/usr/bin/farm'], user: undefined, doc: 'man:farm(1)' }));

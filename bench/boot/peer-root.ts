@@ -2,8 +2,8 @@
 import { chmodSync, chownSync, constants, copyFileSync, lchownSync, linkSync, lutimesSync, mkdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { run } from '../../src/base/processes.ts';
-import type { TagClient } from '../../src/overlay/tags/tags.ts';
 import type { Base, BaseObject } from '../../src/tree/base.ts';
+import type { TagClient } from '../../src/tree/tags/tags.ts';
 import type { ObjectId } from '../../src/tree/tree.ts';
 
 /**

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { sentence } from '../../src/base/errors.ts';
 import { openLog } from '../../src/base/log.ts';
-import { readReport, reportPath, type Stage } from '../../src/cluster/server-messages/report.ts';
+import { readReport, reportPath, type Stage } from '../../src/cluster/messages/server/report.ts';
 import { lineSplitter } from '../../src/lab/line-splitter.ts';
 import type { PeerSettings } from './peer-side.ts';
 

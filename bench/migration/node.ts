@@ -7,16 +7,16 @@ import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
-import { startJobEngine } from '../../src/agent/criu/engine.ts';
-import { hostJobs } from '../../src/agent/job/hosting.ts';
-import type { ThisNode } from '../../src/agent/job/this-node.ts';
-import type { Attach, Attached } from '../../src/agent/job/types.ts';
-import { startLink } from '../../src/agent/link/tls-link.ts';
-import type { JobSpec } from '../../src/agent/messages/job-spec.ts';
-import { firstLuggage, noWishes } from '../../src/agent/messages/luggage.ts';
-import type { MoveFigures } from '../../src/agent/moves/departure.ts';
-import { openDriver } from '../../src/agent/moves/driver.ts';
+import { startJobEngine } from '../../src/agent/jobs/criu/engine.ts';
+import { hostJobs } from '../../src/agent/jobs/job/hosting.ts';
+import type { ThisNode } from '../../src/agent/jobs/job/this-node.ts';
+import type { Attach, Attached } from '../../src/agent/jobs/job/types.ts';
+import type { MoveFigures } from '../../src/agent/jobs/moves/departure.ts';
+import { openDriver } from '../../src/agent/jobs/moves/driver.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
+import { startLink } from '../../src/cluster/link/tls-link.ts';
+import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
+import { firstLuggage, noWishes } from '../../src/cluster/messages/luggage.ts';
 
 /** Arguments: the number of this node, 1 or 2; the addresses of both nodes; a cgroup. */
 const [id = '1', first = '', second = '', cgroups = ''] = process.argv.slice(2);

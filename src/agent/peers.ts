@@ -6,14 +6,14 @@ import { parseIpv4 } from '../base/addresses.ts';
 import { FarmError, sentence } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
 import { noFlags } from '../cluster/entry.ts';
-import { kernelMounts, startRoots } from './criu/root.ts';
-import { isGivenUp } from './home/lost.ts';
-import { startLink } from './link/tls-link.ts';
-import { startRootsServer } from './locks/roots-server.ts';
-import { bootId, locksDirectory } from './locks/service.ts';
+import { startLink } from '../cluster/link/tls-link.ts';
+import { kernelMounts, startRoots } from './jobs/criu/root.ts';
+import { isGivenUp } from './jobs/home/lost.ts';
+import { startRootsServer } from './jobs/locks/roots-server.ts';
+import { bootId, locksDirectory } from './jobs/locks/service.ts';
+import { type Migration, type MigrationOptions, startMigration } from './jobs/migration.ts';
+import { answerPower } from './jobs/server-questions.ts';
 import { mfsPlace, startMfs } from './mfs/server.ts';
-import { type Migration, type MigrationOptions, startMigration } from './migration.ts';
-import { answerPower } from './server-questions.ts';
 
 export interface PeersOptions extends Omit<MigrationOptions, 'link' | 'rootOf' | 'locate' | 'image'> {
   /** Path of this program's file. */

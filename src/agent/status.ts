@@ -7,8 +7,8 @@ import { amount, fields, list, oneOf, perhaps, text, whole } from '../base/field
 import { type Facts, flagNames } from '../cluster/entry.ts';
 import { nodeIdMax } from '../cluster/map/map.ts';
 import { type MemberState, type MemberTable, memberStates } from '../cluster/members.ts';
-import { readFacts } from '../cluster/server-messages/facts.ts';
-import { type Stage, stages } from '../cluster/server-messages/report.ts';
+import { readFacts } from '../cluster/messages/server/facts.ts';
+import { type Stage, stages } from '../cluster/messages/server/report.ts';
 
 /** Most bytes of a status: a table of 65,535 members stays below this. */
 const statusBytesMax = 32 * 1024 * 1024;

@@ -5,7 +5,7 @@ import type { Clock } from '../base/clock.ts';
 import { FarmError, systemCode, WireError } from '../base/errors.ts';
 import { amount, type Fields, fields, perhaps, readJson, text, texts, whole } from '../base/fields.ts';
 import { makeOwnedDirectory } from '../base/owner.ts';
-import { checkpointsPath } from '../cluster/server-messages/jobs.ts';
+import { checkpointsPath } from '../cluster/messages/server/jobs.ts';
 import { allSharedDirectory, backupDirectory, backupHolder, heldDirectory, sharedDirectory, stateDirectory } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
 import { takeLock } from '../farm/edit/config-lock.ts';

@@ -5,7 +5,7 @@ import { WireError } from '../base/errors.ts';
 import { fields, readJson, text, whole } from '../base/fields.ts';
 import { giveToOwner } from '../base/owner.ts';
 import { allSharedDirectory, backupDirectory } from '../farm/config/directory.ts';
-import type { Finding } from '../farm/explain/doctor.ts';
+import type { Finding } from '../farm/explain/finding.ts';
 import { privateTrees } from '../farm/roots/private-directories.ts';
 
 interface LastBackup {

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { checkpointsPath } from '../cluster/server-messages/jobs.ts';
+import { checkpointsPath } from '../cluster/messages/server/jobs.ts';
 import { sharedDirectory } from '../farm/config/directory.ts';
 import { slurm } from './slurm.ts';
 

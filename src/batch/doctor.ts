@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { FarmError } from '../base/errors.ts';
 import type { Farm } from '../farm/config/farm.ts';
 import { foldNames } from '../farm/config/host-range.ts';
-import type { Finding } from '../farm/explain/doctor.ts';
+import type { Finding } from '../farm/explain/finding.ts';
 import { accountClashes } from './accounts.ts';
 import { isOrdinary, type SlurmNode } from './node-states.ts';
 import { batchPlaces } from './places.ts';

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { FarmError, WireError } from '../base/errors.ts';
 import { fields, readJson } from '../base/fields.ts';
-import { type Hardware, readHardware } from '../cluster/server-messages/facts.ts';
+import { type Hardware, readHardware } from '../cluster/messages/server/facts.ts';
 import { identityText, type Node } from '../farm/config/farm.ts';
 import { underLock } from '../farm/edit/config-lock.ts';
 import { replaceFile } from '../farm/edit/edit-config.ts';

@@ -1,6 +1,6 @@
 // Decides which nodes Slurm must give no jobs, and says why in words. Pure.
 // Nodes are only ever drained, never set down: that would end the jobs of a node whose agent is merely slow or restarts.
-import type { Hardware } from '../cluster/server-messages/facts.ts';
+import type { Hardware } from '../cluster/messages/server/facts.ts';
 import type { BatchSetting } from '../farm/config/batch-setting.ts';
 import type { NodeStatus } from '../farm/machines/status.ts';
 import { lossOf } from './known-hardware.ts';

@@ -1,5 +1,5 @@
 // Renders slurm.conf(5) and cgroup.conf(5) from the farm, the hardware of its nodes, and people's own files. Pure.
-import type { Hardware } from '../cluster/server-messages/facts.ts';
+import type { Hardware } from '../cluster/messages/server/facts.ts';
 import { type Farm, type Node, serverName } from '../farm/config/farm.ts';
 import { foldNames } from '../farm/config/host-range.ts';
 import { cpusOf, hardwareOfNode, type KnownHardware } from './known-hardware.ts';

@@ -1,7 +1,7 @@
 // Writes the systemd service of `farm batch serve`. It is apart from farm.service, which has no right to mount an image.
 import type { Farm } from '../farm/config/farm.ts';
-import type { UnitFile } from '../farm/socket-units.ts';
-import { specifiers, word } from '../farm/unit.ts';
+import type { UnitFile } from '../farm/systemd/socket-units.ts';
+import { specifiers, word } from '../farm/systemd/unit.ts';
 
 /** Returns the unit for the program with this path and these first arguments. */
 export function batchUnit({ directory, name }: Pick<Farm, 'directory' | 'name'>, program: readonly string[]): UnitFile {

@@ -8,7 +8,7 @@ const makers: Readonly<Record<string, () => Promise<() => Command>>> = {
   image: async () => (await import('./images/image.ts')).imageCommand,
   'add-node': async () => (await import('./nodes/add-node.ts')).addNodeCommand,
   node: async () => (await import('./nodes/node.ts')).nodeCommand,
-  user: async () => (await import('./people/user.ts')).userCommand,
+  user: async () => (await import('./users/user.ts')).userCommand,
   serve: async () => (await import('./server/serve.ts')).serveCommand,
   status: async () => (await import('./nodes/status.ts')).statusCommand,
   top: async () => (await import('./nodes/top.ts')).topCommand,

@@ -1,8 +1,8 @@
 // Lists the files of farm itself that every node gets: the agent and its tools.
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { mosrunNames } from '../agent/home/mosrun-options.ts';
 import { FarmError } from '../base/errors.ts';
+import { mosrunNames } from '../cluster/mosrun-names.ts';
 import { fileBody } from '../overlay/sources.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { agentDirectory } from './package.ts';

@@ -1,7 +1,7 @@
 // Chooses the cluster members that a node names in its reports to the server: those in trouble first.
 // One node, the speaker, also tells everything that is known of every node.
 import type { MemberState, MemberTable } from './members.ts';
-import { type AgentReport, type ReportedMember, reportedMembersMax, type SeenMember, seenMax } from './server-messages/report.ts';
+import { type AgentReport, type ReportedMember, reportedMembersMax, type SeenMember, seenMax } from './messages/server/report.ts';
 
 const urgency: Readonly<Record<MemberState, number>> = { suspect: 0, dead: 1, left: 2, alive: 3, unknown: 4 };
 

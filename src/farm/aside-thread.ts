@@ -3,8 +3,8 @@ import { deserialize, serialize } from 'node:v8';
 import { parentPort, workerData } from 'node:worker_threads';
 import { FarmError } from '../base/errors.ts';
 import type { imageFaults } from './images/image-faults.ts';
-import type { makeHomes } from './people/make-homes.ts';
 import type { readPackedFarm } from './published/reading.ts';
+import type { makeHomes } from './users/make-homes.ts';
 
 export interface AsideTasks {
   readonly readPackedFarm: typeof readPackedFarm;
@@ -21,7 +21,7 @@ async function taskOf(name: keyof AsideTasks): Promise<AsideTasks[keyof AsideTas
     case 'imageFaults':
       return (await import('./images/image-faults.ts')).imageFaults;
     case 'makeHomes':
-      return (await import('./people/make-homes.ts')).makeHomes;
+      return (await import('./users/make-homes.ts')).makeHomes;
     case 'replaceFile': {
       const { replaceFile } = await import('./edit/edit-config.ts');
       return ({ path, text }: Parameters<AsideTasks['replaceFile']>[0]) => replaceFile(path, text, 0o644);

@@ -5,7 +5,7 @@ import { nearest } from '../base/complaints.ts';
 import { FarmError } from '../base/errors.ts';
 import { giveToOwner, makeOwnedDirectory } from '../base/owner.ts';
 import { templateSuffix } from '../overlay/render.ts';
-import { pathFault } from '../overlay/tags/overlay-path.ts';
+import { pathFault } from '../tree/tags/overlay-path.ts';
 import type { Farm } from './config/farm.ts';
 import type { SeenFile } from './explain/seen-file.ts';
 import type { OwnerWords } from './published/file-owners.ts';

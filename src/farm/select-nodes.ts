@@ -1,7 +1,7 @@
 // Finds the nodes that people name on a command line: n[01-20,33], @tag, %profile, n*. After ClusterShell's nodeset(1).
 import { nearest } from '../base/complaints.ts';
 import { FarmError } from '../base/errors.ts';
-import { globMatches } from '../overlay/tags/glob.ts';
+import { globMatches } from '../tree/tags/glob.ts';
 import { everyNode } from './config/doubts.ts';
 import type { Farm, Node } from './config/farm.ts';
 import { expandNames, foldNames } from './config/host-range.ts';

@@ -1,5 +1,5 @@
 // The NFS server without its sockets: NFS versions 2 and 3 and MOUNT as RPC programs. RFC 1094, RFC 1813.
-// `farm serve` runs them in processes of its own (farm/nfs-process.ts); the agent of a node runs them for /hpc and /mfs.
+// `farm serve` runs them in processes of its own (server/nfs-process.ts); the agent of a node runs them for /hpc and /mfs.
 // A call goes from v3/program.ts to its function in operations/, which asks the tree behind the file handle (tree/tree.ts).
 import { randomBytes } from 'node:crypto';
 import { LentBuffers } from '../base/lent.ts';

@@ -3,8 +3,8 @@
 // So this finds the version that farm would give to each client, and stores it under a tag that unfs3 knows.
 import { FarmError } from '../base/errors.ts';
 import type { OverlayFile } from '../tree/graft.ts';
-import { TagIndex } from './tags/tag-index.ts';
-import { parseDirective, parseTaggedName, type TagClient } from './tags/tags.ts';
+import { TagIndex } from '../tree/tags/tag-index.ts';
+import { parseDirective, parseTaggedName, type TagClient } from '../tree/tags/tags.ts';
 
 type Entry = { readonly kind: 'file'; readonly file: OverlayFile } | Directory;
 

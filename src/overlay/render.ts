@@ -2,9 +2,9 @@
 import { FarmError, sentence } from '../base/errors.ts';
 import { keptBytes } from '../base/kept-text.ts';
 import type { OverlayFile } from '../tree/graft.ts';
+import { pathFault } from '../tree/tags/overlay-path.ts';
+import { parseTaggedName } from '../tree/tags/tags.ts';
 import { compileStrictly, Omitted, type Template } from './strict-handlebars.ts';
-import { pathFault } from './tags/overlay-path.ts';
-import { parseTaggedName } from './tags/tags.ts';
 import { readTemplateFile, type TemplateFile } from './template-file.ts';
 import { TooLarge } from './work-limits.ts';
 

@@ -1,6 +1,6 @@
 // Makes the room, as the page shows it, from the farm's status and the reports of its agents. Pure.
 import { flagNames } from '../cluster/entry.ts';
-import type { AgentReport } from '../cluster/server-messages/report.ts';
+import type { AgentReport } from '../cluster/messages/server/report.ts';
 import type { Farm, Node } from '../farm/config/farm.ts';
 import { overlayFindings } from '../farm/explain/doctor.ts';
 import { nodeFindings } from '../farm/explain/doctor-nodes.ts';

@@ -1,16 +1,23 @@
 // Switches many nodes at once, each in the way that farm.yaml says, and reports the outcome for each.
 import type { Mac } from '../base/addresses.ts';
 import { inParallel } from '../base/in-parallel.ts';
-import type { PowerQuestion } from '../cluster/server-messages/power.ts';
-import type { Node } from '../farm/config/farm.ts';
+import type { PowerQuestion } from '../cluster/messages/server/power.ts';
 import { orderByIpmi } from './ipmi.ts';
 import { failedBy, type PowerOrder, type PowerOutcome } from './order.ts';
 import { orderByRedfish } from './redfish.ts';
-import { wake } from './wake.ts';
+import type { Power } from './setting.ts';
+import { type WakeNetwork, wake } from './wake.ts';
+
+/** The properties of a node that power control needs. */
+interface PowerTarget {
+  readonly name: string;
+  readonly network: WakeNetwork;
+  readonly profile: { readonly power: Power };
+}
 
 export interface PowerResult {
   readonly node: string;
-  readonly by: Node['profile']['power']['kind'] | 'agent';
+  readonly by: Power['kind'] | 'agent';
   readonly outcome: PowerOutcome;
 }
 
@@ -25,7 +32,7 @@ export interface Seen {
 /** Number of nodes that are switched at once: ipmitool is a process for each, and a rack that starts in one instant trips its fuse. */
 const atOnce = 32;
 
-export function orderPower(
+export function orderPower<Node extends PowerTarget>(
   nodes: readonly Node[],
   order: PowerOrder | 'restart',
   directory: string,
@@ -41,7 +48,7 @@ export function orderPower(
   });
 }
 
-async function orderByAgent({ name }: Node, order: 'restart' | 'shutdown', { reports, tellAgent }: Seen): Promise<PowerOutcome> {
+async function orderByAgent({ name }: PowerTarget, order: 'restart' | 'shutdown', { reports, tellAgent }: Seen): Promise<PowerOutcome> {
   if (!reports) return { kind: 'failed', reason: 'its agent does not report', remedy: `if it is off: farm power on ${name}` };
   try {
     await tellAgent(order === 'restart' ? 'reboot' : 'poweroff');
@@ -51,7 +58,7 @@ async function orderByAgent({ name }: Node, order: 'restart' | 'shutdown', { rep
   }
 }
 
-async function outcomeFor(node: Node, order: PowerOrder, directory: string, seen: Seen): Promise<PowerOutcome> {
+async function outcomeFor(node: PowerTarget, order: PowerOrder, directory: string, seen: Seen): Promise<PowerOutcome> {
   const { power } = node.profile;
   try {
     switch (power.kind) {
@@ -67,7 +74,7 @@ async function outcomeFor(node: Node, order: PowerOrder, directory: string, seen
   }
 }
 
-async function orderByWake(node: Node, order: PowerOrder, { cards, reports }: Seen): Promise<PowerOutcome> {
+async function orderByWake(node: PowerTarget, order: PowerOrder, { cards, reports }: Seen): Promise<PowerOutcome> {
   if (order === 'status') {
     return reports ? { kind: 'state', state: 'on', detail: 'its agent reports' } : { kind: 'state', state: 'unknown', detail: 'its agent does not report' };
   }

@@ -1,7 +1,7 @@
 // The base of a node's root: the image with the rendered overlays over it. It never changes, and all nodes share it.
 // Names and attributes are in memory; contents are in the files of the image, or rendered from templates.
-import { TagIndex } from '../overlay/tags/tag-index.ts';
-import type { TagClient } from '../overlay/tags/tags.ts';
+import { TagIndex } from './tags/tag-index.ts';
+import type { TagClient } from './tags/tags.ts';
 import type { Attributes, DirectoryEntry, Name, ObjectId } from './tree.ts';
 
 /**

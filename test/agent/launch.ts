@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { type AgentReport, readReport, reportPath } from '../../src/cluster/server-messages/report.ts';
+import { type AgentReport, readReport, reportPath } from '../../src/cluster/messages/server/report.ts';
 
 /** 127.x.y.0/24 of this process, so that test runs beside each other do not meet on a port. */
 export const network = `127.${100 + (process.pid % 100)}.${(process.pid >> 7) % 256}`;

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { tellNoJobs } from '../../src/agent/home/no-jobs.ts';
+import { tellNoJobs } from '../../src/agent/jobs/home/no-jobs.ts';
 import { FarmError } from '../../src/base/errors.ts';
 
 let place: string;

@@ -7,7 +7,7 @@ import { withSlurm } from '../../src/batch/slurm-image.ts';
 import { builtinOverlay } from '../../src/cli/package.ts';
 import { parseFarm } from '../../src/farm/config/config.ts';
 import { trialOverlay } from '../../src/farm/published/farm-overlay.ts';
-import { unitText } from '../../src/farm/unit.ts';
+import { unitText } from '../../src/farm/systemd/unit.ts';
 import { loadRecipe } from '../../src/image/recipe.ts';
 
 function farmWith(batch: string) {

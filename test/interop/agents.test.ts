@@ -8,7 +8,7 @@ import manifest from '../../package.json' with { type: 'json' };
 import { noFlags } from '../../src/cluster/entry.ts';
 import { encodeGossip, type Gossip } from '../../src/cluster/gossip.ts';
 import { gossipKey } from '../../src/cluster/key.ts';
-import { reportedMembersMax } from '../../src/cluster/server-messages/report.ts';
+import { reportedMembersMax } from '../../src/cluster/messages/server/report.ts';
 import { type Launched, type Listener, launch, listenForReports, network, residentMemory, runAgent, type Workplace, workplace } from '../agent/launch.ts';
 
 /** What a Debian node can spare: a V8 with little to do takes some 50 MiB, most of it the text of node itself. */

@@ -21,7 +21,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { loadFarm } from '../../src/farm/config/config.ts';
-import { homeFindings } from '../../src/farm/people/home-findings.ts';
+import { homeFindings } from '../../src/farm/users/home-findings.ts';
 import { makeImage } from '../support/made-image.ts';
 import { ip, makeSpaces, removeSpaces } from './namespaces.ts';
 

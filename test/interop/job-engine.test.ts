@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { Cgroup } from '../../src/agent/criu/cgroup.ts';
-import { type JobEngineService, startJobEngine } from '../../src/agent/criu/engine.ts';
-import { parseProcessStat } from '../../src/agent/criu/processes.ts';
-import type { RunningJob } from '../../src/agent/job/types.ts';
+import { Cgroup } from '../../src/agent/jobs/criu/cgroup.ts';
+import { type JobEngineService, startJobEngine } from '../../src/agent/jobs/criu/engine.ts';
+import { parseProcessStat } from '../../src/agent/jobs/criu/processes.ts';
+import type { RunningJob } from '../../src/agent/jobs/job/types.ts';
 import { equal, hurried, setPrecedence } from '../../src/agent/machine/precedence.ts';
-import type { JobSpec } from '../../src/agent/messages/job-spec.ts';
+import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
 import { plainSpec } from '../support/job-scenes.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-jobs-'));

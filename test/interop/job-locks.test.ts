@@ -5,10 +5,10 @@ import { chmodSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, sym
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type Asked, wholeFile } from '../../src/agent/locks/holders.ts';
-import { type KeptLocks, keepLocks } from '../../src/agent/locks/kept-locks.ts';
-import { hasNetwork, openSockets, ownAddress, rootAddressIn } from '../../src/agent/locks/private-network.ts';
-import { serveLocks } from '../../src/agent/locks/service.ts';
+import { type Asked, wholeFile } from '../../src/agent/jobs/locks/holders.ts';
+import { type KeptLocks, keepLocks } from '../../src/agent/jobs/locks/kept-locks.ts';
+import { hasNetwork, openSockets, ownAddress, rootAddressIn } from '../../src/agent/jobs/locks/private-network.ts';
+import { serveLocks } from '../../src/agent/jobs/locks/service.ts';
 import { run } from '../../src/base/processes.ts';
 import { FileHandles, fileNumberIn } from '../../src/nfs/handles.ts';
 

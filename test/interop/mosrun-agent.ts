@@ -3,17 +3,17 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { isForegroundStopped, treeStats } from '../../src/agent/criu/processes.ts';
-import { takeDeputies } from '../../src/agent/home/deputies.ts';
-import { openHome } from '../../src/agent/home/home.ts';
-import { lostFinder } from '../../src/agent/home/lost.ts';
-import { hostJobs } from '../../src/agent/job/hosting.ts';
-import { answer } from '../../src/agent/link/link.ts';
-import { startLink } from '../../src/agent/link/tls-link.ts';
-import { holdsCall } from '../../src/agent/messages/jobs.ts';
-import { attacher } from '../../src/agent/streams/streams.ts';
+import { isForegroundStopped, treeStats } from '../../src/agent/jobs/criu/processes.ts';
+import { takeDeputies } from '../../src/agent/jobs/home/deputies.ts';
+import { openHome } from '../../src/agent/jobs/home/home.ts';
+import { lostFinder } from '../../src/agent/jobs/home/lost.ts';
+import { hostJobs } from '../../src/agent/jobs/job/hosting.ts';
+import { attacher } from '../../src/agent/jobs/streams/streams.ts';
 import { type Ipv4, ipv4 } from '../../src/base/addresses.ts';
 import type { Log } from '../../src/base/log.ts';
+import { answer } from '../../src/cluster/link/link.ts';
+import { startLink } from '../../src/cluster/link/tls-link.ts';
+import { holdsCall } from '../../src/cluster/messages/jobs.ts';
 import { fakeNode } from '../support/fake-node.ts';
 import { plainEngine } from '../support/plain-engine.ts';
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { parseFarm } from '../../src/farm/config/config.ts';
-import { makeOwnCertificate } from '../../src/farm/own-certificate.ts';
+import { makeOwnCertificate } from '../../src/server/own-certificate.ts';
 import { standIn } from '../support/on-path.ts';
 
 const day = 86_400_000;

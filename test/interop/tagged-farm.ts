@@ -4,9 +4,9 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import { openAccess } from '../../src/nfs/access.ts';
 import type { NfsExports } from '../../src/nfs/exports.ts';
-import type { TagClient } from '../../src/overlay/tags/tags.ts';
 import { openDiskTree } from '../../src/tree/disk/open-disk-tree.ts';
 import { taggedDiskTree } from '../../src/tree/disk/tagged-disk-tree.ts';
+import type { TagClient } from '../../src/tree/tags/tags.ts';
 import { testKey } from '../support/nfs-farm.ts';
 import { startTestNfs } from '../support/nfs-server.ts';
 

@@ -25,9 +25,9 @@ import { templateValues } from '../../src/farm/published/values.ts';
 import { filesOfClient, overlayForUnfs3 } from '../../src/overlay/for-unfs3.ts';
 import { renderOverlay } from '../../src/overlay/render.ts';
 import { readOverlaySources } from '../../src/overlay/sources.ts';
-import type { TagClient } from '../../src/overlay/tags/tags.ts';
 import type { BaseObject } from '../../src/tree/base.ts';
 import { graft, type OverlayFile } from '../../src/tree/graft.ts';
+import type { TagClient } from '../../src/tree/tags/tags.ts';
 import { top } from '../reference/logged.ts';
 import { testImage } from '../tree/fixtures.ts';
 

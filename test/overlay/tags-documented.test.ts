@@ -1,6 +1,6 @@
 // Compares docs/reference/tags.md with the program. `npm run golden` writes the order of versions there.
 import { expect, it } from 'vitest';
-import { order } from '../../src/overlay/tags/tags.ts';
+import { order } from '../../src/tree/tags/tags.ts';
 import { expectParts } from '../reference/generated.ts';
 
 it('docs/reference/tags.md has the order that the program ranks by', () => {

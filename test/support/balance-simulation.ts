@@ -2,7 +2,7 @@
 // The rules are the real ones (decide, admit, the handshake). Processors share their time equally, news is as old as gossip makes it by the formulas of
 // ages.ts, and moves take their time.
 
-import { decide, type Own, type UnderWay } from '../../src/cluster/balancing/balance.ts';
+import { decide } from '../../src/cluster/balancing/balance.ts';
 import { load, plus } from '../../src/cluster/balancing/cost.ts';
 import { advance, type MoveEvent, type MoveMessage, type Moves, noMoves } from '../../src/cluster/balancing/handshake.ts';
 import type { Job } from '../../src/cluster/balancing/job.ts';
@@ -10,6 +10,7 @@ import { admit, expected } from '../../src/cluster/balancing/job-admission.ts';
 import { moveTime, ratesFirst } from '../../src/cluster/balancing/move-time.ts';
 import type { NodeView } from '../../src/cluster/balancing/node-view.ts';
 import { places } from '../../src/cluster/balancing/placement.ts';
+import type { Own, UnderWay } from '../../src/cluster/balancing/situation.ts';
 import { noFlags } from '../../src/cluster/entry.ts';
 import { noLoad, type SmoothedLoad, smooth, standardSpeed } from '../../src/cluster/load.ts';
 import { stepsToReach, windowAge } from './ages.ts';

@@ -1,12 +1,12 @@
 // A job engine whose jobs only count: a job that runs twice, nowhere, or goes back in time is noticed.
 // Pages go through real sockets, as criu's do.
 import { type Duplex, PassThrough } from 'node:stream';
-import type { ArrivingJob, Attach, Attached, FrozenJob, JobEngine, RunningJob, TakePages } from '../../src/agent/job/types.ts';
-import type { JobSpec } from '../../src/agent/messages/job-spec.ts';
-import type { Obstacle } from '../../src/agent/messages/jobs.ts';
-import type { StreamPositions } from '../../src/agent/messages/luggage.ts';
-import type { Ended } from '../../src/agent/messages/streams.ts';
+import type { ArrivingJob, Attach, Attached, FrozenJob, JobEngine, RunningJob, TakePages } from '../../src/agent/jobs/job/types.ts';
 import { FarmError } from '../../src/base/errors.ts';
+import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
+import type { Obstacle } from '../../src/cluster/messages/jobs.ts';
+import type { StreamPositions } from '../../src/cluster/messages/luggage.ts';
+import type { Ended } from '../../src/cluster/messages/streams.ts';
 import { memoryNotes } from './memory-notes.ts';
 import { socketPair } from './socket-pair.ts';
 

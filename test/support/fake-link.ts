@@ -1,9 +1,9 @@
 // A network in memory between nodes: streams that a test can cut, which lose the bytes on their way.
 import type { Duplex } from 'node:stream';
-import { encodeFailure } from '../../src/agent/link/calls.ts';
-import type { Link } from '../../src/agent/link/link.ts';
 import { duplexPair } from '../../src/base/duplex-pair.ts';
 import { FarmError } from '../../src/base/errors.ts';
+import { encodeFailure } from '../../src/cluster/link/calls.ts';
+import type { Link } from '../../src/cluster/link/link.ts';
 
 type Handler = Parameters<Link['serve']>[1];
 type Answerer = Parameters<Link['answer']>[1];

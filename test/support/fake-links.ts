@@ -1,8 +1,8 @@
 // Connects several agents in one process, by calls and streams that the test can let arrive or be lost.
 import type { Duplex } from 'node:stream';
-import type { Link } from '../../src/agent/link/link.ts';
 import { duplexPair } from '../../src/base/duplex-pair.ts';
 import { FarmError } from '../../src/base/errors.ts';
+import type { Link } from '../../src/cluster/link/link.ts';
 
 type Handler = (from: number, header: unknown, stream: Duplex) => void;
 type Answerer = (from: number, body: unknown) => Promise<unknown>;

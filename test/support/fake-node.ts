@@ -1,10 +1,10 @@
 // A node as the parts that deal with jobs see it, for tests: alone, with a clock that stands, unless the test gives it more.
 
-import type { Hosting } from '../../src/agent/job/hosting.ts';
-import { hostJobs } from '../../src/agent/job/hosting.ts';
-import type { ThisNode } from '../../src/agent/job/this-node.ts';
-import type { Attach } from '../../src/agent/job/types.ts';
-import type { Versions } from '../../src/agent/messages/luggage.ts';
+import type { Hosting } from '../../src/agent/jobs/job/hosting.ts';
+import { hostJobs } from '../../src/agent/jobs/job/hosting.ts';
+import type { ThisNode } from '../../src/agent/jobs/job/this-node.ts';
+import type { Attach } from '../../src/agent/jobs/job/types.ts';
+import type { Versions } from '../../src/cluster/messages/luggage.ts';
 import { FakeEngine, type FakeWorld, fakeAttach } from './fake-engine.ts';
 import { FakeLinks } from './fake-links.ts';
 import type { VirtualTimers } from './virtual-timers.ts';

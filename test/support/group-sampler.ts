@@ -1,7 +1,7 @@
 // Measures a node of native-nodes.ts as a PC with one processor: by its cgroup, because all these nodes have one /proc/stat.
 import { readdirSync, readFileSync } from 'node:fs';
 import { freemem, totalmem } from 'node:os';
-import { statOf } from '../../src/agent/criu/processes.ts';
+import { statOf } from '../../src/agent/jobs/criu/processes.ts';
 import type { Sampler, Work } from '../../src/agent/machine/sample.ts';
 import { ownShare, shareOf } from '../../src/agent/machine/share.ts';
 import { loadUnits, noLoad, smooth, usableMemory } from '../../src/cluster/load.ts';

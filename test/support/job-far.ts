@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { type Duplex, PassThrough } from 'node:stream';
-import type { JobEngine, RunningJob, TakePages } from '../../src/agent/job/types.ts';
-import type { JobSpec } from '../../src/agent/messages/job-spec.ts';
+import type { JobEngine, RunningJob, TakePages } from '../../src/agent/jobs/job/types.ts';
+import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
 
 /** A job that has arrived on another machine, as a test needs it. */
 export interface Arrived {

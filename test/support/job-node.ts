@@ -1,7 +1,7 @@
 // Runs a job engine without the rest of the agent, on a node in a boot test.
 // `serve PORT` receives jobs. `move HOST:PORT|here SCENE...` starts a job of each scene, moves it, checks whether it goes on, and prints the result as a line
 // of JSON. `leave` and `find` test the files and processes that a killed agent leaves.
-import { startJobEngine } from '../../src/agent/criu/engine.ts';
+import { startJobEngine } from '../../src/agent/jobs/criu/engine.ts';
 import { openAgentLog } from '../../src/agent/log.ts';
 import { far, near, type Place, serveEngine } from './job-far.ts';
 import { plainSpec, specOf } from './job-scenes.ts';

@@ -1,5 +1,5 @@
 // Programs for the boot test of moving jobs: each prints 1, 2, 3 ..., and shows by that whether it was disturbed.
-import type { JobSpec } from '../../src/agent/messages/job-spec.ts';
+import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
 
 const counter = 'i=0; while :; do i=$((i+1)); echo $i; sleep 0.1; done';
 

@@ -1,8 +1,8 @@
 // Runs the steps of a boot test with jobs on the node itself, where waiting for a line is cheap.
 // Each step returns what it saw, and the test judges.
 
-import type { JobEngine, Round } from '../../src/agent/job/types.ts';
-import type { JobSpec } from '../../src/agent/messages/job-spec.ts';
+import type { JobEngine, Round } from '../../src/agent/jobs/job/types.ts';
+import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
 import type { Arrived, Place } from './job-far.ts';
 import { plainSpec } from './job-scenes.ts';
 

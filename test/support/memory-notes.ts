@@ -1,7 +1,7 @@
 // Keeps the notes about a job in memory, in place of a directory.
 
-import type { JobNotes, LeftStreams } from '../../src/agent/job/notes.ts';
-import type { Luggage } from '../../src/agent/messages/luggage.ts';
+import type { JobNotes, LeftStreams } from '../../src/agent/jobs/job/notes.ts';
+import type { Luggage } from '../../src/cluster/messages/luggage.ts';
 
 /** `noted` is there from the first note on, as if the last second had never been. */
 export function memoryNotes(): JobNotes & { readonly kept: () => LeftStreams | undefined } {

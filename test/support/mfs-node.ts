@@ -1,12 +1,12 @@
 // Serves the files of a node for the tests of /mfs, in a namespace or in a guest, without the rest of the agent.
 // The program is bundled, and takes its orders as lines of its standard input.
 import { createInterface } from 'node:readline';
-import { kernelMounts, startRoots } from '../../src/agent/criu/root.ts';
-import { startLink } from '../../src/agent/link/tls-link.ts';
-import { startRootsServer } from '../../src/agent/locks/roots-server.ts';
+import { kernelMounts, startRoots } from '../../src/agent/jobs/criu/root.ts';
+import { startRootsServer } from '../../src/agent/jobs/locks/roots-server.ts';
 import { isFilesThread, serveFilesThread } from '../../src/agent/mfs/files-thread.ts';
 import { startMfs } from '../../src/agent/mfs/server.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
+import { startLink } from '../../src/cluster/link/tls-link.ts';
 
 interface Settings {
   readonly self: number;

@@ -4,16 +4,16 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
-import { giveWay } from '../../src/agent/giving-way.ts';
-import { startLink } from '../../src/agent/link/tls-link.ts';
+import { giveWay } from '../../src/agent/jobs/giving-way.ts';
+import { startMigration } from '../../src/agent/jobs/migration.ts';
 import { startMembership } from '../../src/agent/membership/member.ts';
-import { startMigration } from '../../src/agent/migration.ts';
 import { ownFacts } from '../../src/agent/own-facts.ts';
 import { openState } from '../../src/agent/settings/kept-state.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { sentence } from '../../src/base/errors.ts';
 import type { Log } from '../../src/base/log.ts';
 import { noFlags } from '../../src/cluster/entry.ts';
+import { startLink } from '../../src/cluster/link/tls-link.ts';
 import { groupSampler } from './group-sampler.ts';
 
 const [id = 1, count = 2, , visitSeconds = 0] = process.argv.slice(2).map(Number);

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { cgroupsTop } from '../../src/agent/adoption/holding.ts';
-import { Cgroup } from '../../src/agent/criu/cgroup.ts';
+import { cgroupsTop } from '../../src/agent/jobs/adoption/holding.ts';
+import { Cgroup } from '../../src/agent/jobs/criu/cgroup.ts';
 import { bundle, type Line } from '../interop/namespaces.ts';
 import { sharedImages, top } from './farm-under-test.ts';
 

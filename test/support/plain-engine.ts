@@ -3,11 +3,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { constants } from 'node:os';
-import { parseProcessStat, recipients } from '../../src/agent/criu/processes.ts';
-import { terminalWords } from '../../src/agent/criu/terminal.ts';
-import type { RunningJob } from '../../src/agent/job/types.ts';
-import type { JobSpec, Window } from '../../src/agent/messages/job-spec.ts';
-import type { Ended } from '../../src/agent/messages/streams.ts';
+import { parseProcessStat, recipients } from '../../src/agent/jobs/criu/processes.ts';
+import { terminalWords } from '../../src/agent/jobs/criu/terminal.ts';
+import type { RunningJob } from '../../src/agent/jobs/job/types.ts';
+import type { JobSpec, Window } from '../../src/cluster/messages/job-spec.ts';
+import type { Ended } from '../../src/cluster/messages/streams.ts';
 import { memoryNotes } from './memory-notes.ts';
 
 const quoted = (word: string) => `'${word.replaceAll("'", "'\\''")}'`;

@@ -2,12 +2,12 @@
 // Arguments: the farm's directory, and the number of jobs of each node. Each line of the input changes a node: {"node": "n1", "isSilent": true}.
 import { request } from 'node:http';
 import { createInterface } from 'node:readline';
-import { startLink } from '../../src/agent/link/tls-link.ts';
-import { answerPower, answerServer } from '../../src/agent/server-questions.ts';
+import { answerPower, answerServer } from '../../src/agent/jobs/server-questions.ts';
 import { FarmError } from '../../src/base/errors.ts';
 import { silentLog } from '../../src/base/log.ts';
-import type { JobReported } from '../../src/cluster/server-messages/jobs.ts';
-import { type AgentReport, reportInterval, reportPath } from '../../src/cluster/server-messages/report.ts';
+import { startLink } from '../../src/cluster/link/tls-link.ts';
+import type { JobReported } from '../../src/cluster/messages/server/jobs.ts';
+import { type AgentReport, reportInterval, reportPath } from '../../src/cluster/messages/server/report.ts';
 import { loadFarm } from '../../src/farm/config/config.ts';
 import type { Node } from '../../src/farm/config/farm.ts';
 import { readKey } from '../../src/farm/edit/key-file.ts';

@@ -2,12 +2,12 @@
 
 import { systemClock } from '../../src/base/clock.ts';
 import { atOnce } from '../../src/base/steps.ts';
-import type { TagClient } from '../../src/overlay/tags/tags.ts';
 import type { Base } from '../../src/tree/base.ts';
 import type { ImageEntry } from '../../src/tree/image-base.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
 import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
+import type { TagClient } from '../../src/tree/tags/tags.ts';
 import type { Kind } from '../../src/tree/tree.ts';
 import { client as n7, temporaryDirectory, testDisk, testImage } from '../tree/fixtures.ts';
 import { nfsWorld } from './nfs-world.ts';

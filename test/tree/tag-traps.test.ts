@@ -1,9 +1,9 @@
 // Tagged names by NFS, with the rules and known traps of ClusterNFS and unfs3: tags(7), cluster.c.
 import { describe, expect, it, test } from 'vitest';
-import { TagIndex } from '../../src/overlay/tags/tag-index.ts';
-import type { TagClient } from '../../src/overlay/tags/tags.ts';
 import { graft } from '../../src/tree/graft.ts';
 import { type ImageEntry, imageBase } from '../../src/tree/image-base.ts';
+import { TagIndex } from '../../src/tree/tags/tag-index.ts';
+import type { TagClient } from '../../src/tree/tags/tags.ts';
 import type { Kind } from '../../src/tree/tree.ts';
 import { files, imageEntry, noEntry, served } from '../support/tagged-node.ts';
 import { client as n7, temporaryDirectory, testImage } from './fixtures.ts';

@@ -3,8 +3,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Mac } from '../../src/base/addresses.ts';
 import { atOnce } from '../../src/base/steps.ts';
-import type { TagClient } from '../../src/overlay/tags/tags.ts';
 import { graft } from '../../src/tree/graft.ts';
+import type { TagClient } from '../../src/tree/tags/tags.ts';
 import { files, noEntry, served } from '../support/tagged-node.ts';
 import { client as n7, temporaryDirectory, testImage } from './fixtures.ts';
 

@@ -1,7 +1,7 @@
 // Counts this machine's sockets, cores and threads, and names the features of its processor: proc_cpuinfo(5).
 import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
-import type { Hardware } from '../../cluster/server-messages/facts.ts';
+import type { Hardware } from '../../cluster/messages/server/facts.ts';
 
 const vendors: ReadonlyMap<string, string> = new Map([
   ['GenuineIntel', 'intel'],

@@ -1,6 +1,6 @@
 // Finds the people who are logged in on this machine: login(1) gives them their console, and logind a directory in /run/user.
 import { existsSync, readdirSync, statSync } from 'node:fs';
-import { peopleMax } from '../../cluster/server-messages/report.ts';
+import { peopleMax } from '../../cluster/messages/server/report.ts';
 
 const consoles = ['tty1', 'tty2', 'tty3', 'tty4', 'tty5', 'tty6', 'tty7', 'ttyS0'];
 /** User ids of people, as in login.defs(5); the others are those of root and of services. */

@@ -2,7 +2,7 @@
 // The call with --wait learns the moment at which the boot is complete; later calls look now and then. OpenRC has its state in files.
 import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { failedUnitsMax, unitForm } from '../../cluster/server-messages/report.ts';
+import { failedUnitsMax, unitForm } from '../../cluster/messages/server/report.ts';
 
 /** Pauses between two looks, during and after the boot, in milliseconds. Each look costs a process, and a booted system rarely changes its state. */
 const bootingPoll = 5000;

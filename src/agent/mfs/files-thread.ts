@@ -4,7 +4,8 @@ import { isMainThread, parentPort, Worker, workerData } from 'node:worker_thread
 import type { Ipv4 } from '../../base/addresses.ts';
 import { FarmError, sentence } from '../../base/errors.ts';
 import type { Fields, Level, Log } from '../../base/log.ts';
-import { type LocalFiles, type LocalFilesOptions, openLocalFiles } from './local-files.ts';
+import type { LocalFilesOptions } from './local-exports.ts';
+import { type LocalFiles, openLocalFiles } from './local-files.ts';
 
 /**
  * Largest heap of the thread, in MiB. A thread that needs more ends and is started again. Object numbers are outside of the heap

@@ -11,10 +11,21 @@ import { type Identity, inodeIn } from '../../tree/disk/object.ts';
 import { openDiskTree } from '../../tree/disk/open-disk-tree.ts';
 import { LiveTree } from '../../tree/live-tree.ts';
 import { type Name, type Tree, TreeError } from '../../tree/tree.ts';
-import type { LocalFilesOptions } from './local-files.ts';
+
 import { mfsJoined, mountsMax, ownerNumber, ownerOf, topMount } from './owners.ts';
 import { parseSharedPaths, sharedPathsFile } from './shared-paths.ts';
 import { parseMounts, type ShownMount, shownMounts } from './shown-mounts.ts';
+
+export interface LocalFilesOptions {
+  /** openMosix id of this node. */
+  readonly node: number;
+  /** Directory that other nodes see as this node's root: `/`. */
+  readonly top: string;
+  /** Directory for the numbers of objects. It must survive a restart of the agent, but not a reboot. */
+  readonly state: string;
+  /** Returns the text of proc_pid_mountinfo(5); tests have their own. */
+  readonly mountinfo?: () => string;
+}
 
 interface LocalExportsOptions extends LocalFilesOptions {
   readonly clock: Clock;

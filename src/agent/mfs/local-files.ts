@@ -11,18 +11,8 @@ import { writeFileAttributes } from '../../nfs/v3/attributes.ts';
 import { type AnswerContext, answer, encodeAnswer, type Program } from '../../rpc/program.ts';
 import { ReplyCache } from '../../rpc/reply-cache.ts';
 import { rpcFault } from '../../rpc/server.ts';
+import type { LocalFilesOptions } from './local-exports.ts';
 import { LocalExports, type Located } from './local-exports.ts';
-
-export interface LocalFilesOptions {
-  /** openMosix id of this node. */
-  readonly node: number;
-  /** Directory that other nodes see as this node's root: `/`. */
-  readonly top: string;
-  /** Directory for the numbers of objects. It must survive a restart of the agent, but not a reboot. */
-  readonly state: string;
-  /** Returns the text of proc_pid_mountinfo(5); tests have their own. */
-  readonly mountinfo?: () => string;
-}
 
 export interface LocalFiles {
   /** Returns the reply to one call. `from` is the address of another node's agent, or of this one. Throws `WireError` for a message that is not a call. */

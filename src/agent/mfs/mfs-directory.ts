@@ -6,7 +6,7 @@ import type { LiveDirectory } from '../../tree/live-tree.ts';
 export interface MfsMember {
   readonly id: number;
   readonly isUp: boolean;
-  /** The node has been away for so long that its jobs are given up (agent/home/lost.ts): no call waits for it any more. */
+  /** The node has been away for so long that its jobs are given up (agent/jobs/home/lost.ts): no call waits for it any more. */
   readonly isLost: boolean;
   readonly nomfs: boolean;
 }

@@ -2,9 +2,9 @@
 import type { Measures } from '../../cluster/entry.ts';
 import { choicesIn } from '../../cluster/instructions.ts';
 import type { MemberTable } from '../../cluster/members.ts';
+import type { AgentReport } from '../../cluster/messages/server/report.ts';
 import { reportMembers, reportSeen } from '../../cluster/reported.ts';
-import type { AgentReport } from '../../cluster/server-messages/report.ts';
-import { ownFeatures } from '../job/versions.ts';
+import { ownFeatures } from '../jobs/job/versions.ts';
 import { ownHardware } from '../machine/hardware.ts';
 import { uptime } from '../machine/sample.ts';
 

@@ -3,8 +3,8 @@
 import { request } from 'node:http';
 import { sentence, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import { ordersBytesMax } from '../../cluster/server-messages/orders.ts';
-import { type AgentReport, reportPath } from '../../cluster/server-messages/report.ts';
+import { ordersBytesMax } from '../../cluster/messages/server/orders.ts';
+import { type AgentReport, reportPath } from '../../cluster/messages/server/report.ts';
 
 /** Time for the server to answer a report, in milliseconds. */
 const answerTimeout = 3000;

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { sentence, WireError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { orderKey } from '../../cluster/key.ts';
-import { decodeOrders, encodeResults, type Order, type OrderResult, resultsPath, type Taken, takeOrders } from '../../cluster/server-messages/orders.ts';
+import { decodeOrders, encodeResults, type Order, type OrderResult, resultsPath, type Taken, takeOrders } from '../../cluster/messages/server/orders.ts';
 
 /**
  * Time for mosctl to end, in milliseconds. It answers at once, except for `expel`, which waits for jobs to leave; nobody who gives orders from afar waits for

@@ -2,6 +2,7 @@
 // docs/reference/openmosix.md 1.7.
 import { FarmError } from '../../base/errors.ts';
 import { noFlags } from '../../cluster/entry.ts';
+import { awayMinutesMax, hoursForm } from '../../cluster/formats/openmosix-config.ts';
 import { nodeIdMax } from '../../cluster/map/map.ts';
 import { mfsCacheSecondsMax } from '../mfs/mount-options.ts';
 import type { Configured } from './kept-state.ts';
@@ -17,10 +18,6 @@ export interface PeopleFirst {
   /** Time without a key or a move of the mouse after which the person counts as gone, in milliseconds. */
   readonly awayAfter: number;
 }
-
-/** Form of PEOPLEFIRST's hours: 07:30-16:00. */
-export const hoursForm: RegExp = /^([01]\d|2[0-3]):([0-5]\d)-([01]\d|2[0-3]):([0-5]\d)$/;
-export const awayMinutesMax = 1440;
 const awayMinutesDefault = 5;
 
 export interface NodeConfig {

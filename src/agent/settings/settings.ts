@@ -6,7 +6,7 @@ import { type Ipv4, ipv4, parseIpv4 } from '../../base/addresses.ts';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { isClusterName } from '../../cluster/gossip.ts';
 import { helloAddressesMax } from '../../cluster/hello.ts';
-import { reportInterval } from '../../cluster/server-messages/report.ts';
+import { reportInterval } from '../../cluster/messages/server/report.ts';
 
 /** UDP port on which openMosix's information daemon listened. */
 const defaultClusterPort = 5428;

@@ -1,7 +1,7 @@
 // Reads the lines of /hpc/info, each of which is a node or a job as JSON.
 import { amount, type Fields, fields, flag, list, oneOf, perhaps, text, texts, whole } from '../../base/fields.ts';
 import { flagsWhere } from '../../cluster/entry.ts';
-import { readMeasures } from '../../cluster/server-messages/facts.ts';
+import { readMeasures } from '../../cluster/messages/server/facts.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
 import type { HpcNode } from '../hpc/source.ts';
 

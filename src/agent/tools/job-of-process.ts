@@ -1,7 +1,7 @@
 // Finds the job that a process belongs to.
 // The agent knows a job by the pid of its mosrun. top and ps also show the job's processes, whose cgroup has the job's name: cgroups(7).
 import { FarmError } from '../../base/errors.ts';
-import { mosrunNames } from '../home/mosrun-options.ts';
+import { mosrunNames } from '../../cluster/mosrun-names.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
 import { homeJobs } from './hpc.ts';
 import type { World } from './tool.ts';

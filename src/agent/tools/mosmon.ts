@@ -1,8 +1,8 @@
 // mosmon: shows the cluster as a bar chart in a terminal. openMosix mosmon(1), docs/reference/openmosix.md 3.4.
 import { firstView, helpLines, type MonitorView, press } from '../../cluster/monitor.ts';
+import { watch } from '../../cluster/monitor-terminal.ts';
 import { allNodes, findNode, selfNode } from './hpc.ts';
 import { done, misuse, type Tool } from './tool.ts';
-import { watch } from './watch.ts';
 
 export const usage = 'mosmon [-w|-v|-V|-a] [-s|-m|-r|-u|-l|-L] [-d] [-t] [-h] [+NODE]';
 

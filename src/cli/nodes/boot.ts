@@ -8,8 +8,8 @@ import { actionNow, bootActions, nothingOrdered } from '../../farm/config/action
 import { loadFarm } from '../../farm/config/config.ts';
 import { identityText } from '../../farm/config/farm.ts';
 import { giveCommand, listActions } from '../../farm/machines/action-orders.ts';
-import { reinstallFile } from '../../farm/node-files.ts';
 import { selectNodes } from '../../farm/select-nodes.ts';
+import { reinstallFile } from '../../server/node-files.ts';
 import { type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 import { table } from '../text.ts';

@@ -1,9 +1,9 @@
 // farm ctl: runs mosctl on nodes, from the server.
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
-import { wordsComplaint } from '../../cluster/server-messages/orders.ts';
+import { wordsComplaint } from '../../cluster/messages/server/orders.ts';
 import { loadFarm } from '../../farm/config/config.ts';
-import { type CtlAnswer, giveOrder } from '../../farm/ctl.ts';
+import { type CtlAnswer, giveOrder } from '../../server/ctl.ts';
 import { chosenNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 

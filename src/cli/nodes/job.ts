@@ -3,7 +3,7 @@ import { constants } from 'node:os';
 import { basename } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
 import { FarmError } from '../../base/errors.ts';
-import type { JobListed } from '../../cluster/server-messages/jobs.ts';
+import type { JobListed } from '../../cluster/messages/server/jobs.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { askServer, readAnswer } from '../../farm/edit/ask-server.ts';
@@ -19,7 +19,7 @@ import {
   readJobRestarted,
   readJobSaved,
   readJobsSeen,
-} from '../../farm/jobs.ts';
+} from '../../farm/jobs/jobs.ts';
 import { jobSubmit } from '../batch/submit.ts';
 import { farmDirectory } from '../options.ts';
 import { printable, spanText, table } from '../text.ts';

@@ -2,10 +2,10 @@
 import { Argument, Command } from 'commander';
 import { mac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
-import { askAgent } from '../../farm/agent-call.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { cardsOf } from '../../farm/config/farm.ts';
 import { readKey } from '../../farm/edit/key-file.ts';
+import { askAgent } from '../../farm/jobs/agent-call.ts';
 import { nodesKey } from '../../farm/published/values.ts';
 import { orderPower, type PowerResult } from '../../power/power.ts';
 import { fetchStatus } from '../farm-status.ts';

@@ -1,7 +1,7 @@
 // farm top: shows mosmon's screen on the server, from the reports of the nodes.
 import { Command } from 'commander';
-import { watch } from '../../agent/tools/watch.ts';
 import { firstView } from '../../cluster/monitor.ts';
+import { watch } from '../../cluster/monitor-terminal.ts';
 import { monitorNode } from '../../farm/machines/cluster-view.ts';
 import type { NodeStatus } from '../../farm/machines/status.ts';
 import { fetchStatus } from '../farm-status.ts';

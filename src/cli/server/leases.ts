@@ -1,7 +1,7 @@
 // farm leases: lists every dynamic address: leased, free again, or withheld because somebody else uses it.
 import { join } from 'node:path';
 import { Command } from 'commander';
-import type { LeaseView } from '../../dhcp/leases/lease-slot.ts';
+import type { LeaseView } from '../../dhcp/leases/lease-pool.ts';
 import { leasesFile, readLeases } from '../../dhcp/leases/lease-store.ts';
 import { stateDirectory } from '../../farm/config/directory.ts';
 import { farmDirectory } from '../options.ts';

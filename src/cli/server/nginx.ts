@@ -9,7 +9,7 @@ import { loadFarm } from '../../farm/config/config.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { readKey } from '../../farm/edit/key-file.ts';
-import { makeOwnCertificate } from '../../farm/own-certificate.ts';
+import { makeOwnCertificate } from '../../server/own-certificate.ts';
 import { anybody, firstClosed } from '../closed-directory.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 

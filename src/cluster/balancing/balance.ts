@@ -2,49 +2,13 @@
 // Each node runs these rules once a round about its own jobs, with the facts that gossip has brought. docs/reference/openmosix.md 5.3 (Kerrighed, Barak, Amir
 // et al.); docs/balancing.md for people, docs/decisions/balancing.md for the reasons.
 
-import type { AdminFlags } from '../entry.ts';
 import { type Demand, type Machine, marginal, minus, plus, released, type Scale, scaleOf } from './cost.ts';
 import { isPassing, type Job, residencyOf } from './job.ts';
-import { type MoveRates, moveTime } from './move-time.ts';
+import { moveTime } from './move-time.ts';
 import type { NodeView } from './node-view.ts';
+import type { Decision, Own, UnderWay } from './situation.ts';
 import { comesBack, open, pairs, type Situation, type Target, targetsOf } from './situation.ts';
 import { roomFor, shortage, usher } from './ushering.ts';
-
-/** This node, as it has measured itself, without gossip in between. */
-export interface Own {
-  readonly id: number;
-  readonly flags: AdminFlags;
-  readonly cpus: number;
-  readonly speed: number;
-  /** Processors that programs other than jobs want: the programs that the owner runs without mosrun. */
-  readonly background: number;
-  /** Bytes of memory, with all jobs that are here. `usable` is negative if memory is short: free memory is below the node's own part by that much. */
-  readonly memory: { readonly total: number; readonly usable: number };
-  /** Memory pressure: PSI `some avg10`, in percent. */
-  readonly memoryPressure: number;
-  /** Measured speed of moves from this node. */
-  readonly rates: MoveRates;
-}
-
-/** Moves that have been agreed on or offered: the rules count them as done. */
-export interface UnderWay {
-  readonly leaving: readonly { readonly job: string; readonly to: number }[];
-  readonly arriving: readonly (Demand & { readonly from: number })[];
-  /** Nodes that have refused a job, with the time until which they are not asked again, in milliseconds. */
-  readonly refused: ReadonlyMap<number, number>;
-}
-
-export const nothingUnderWay: UnderWay = { leaving: [], arriving: [], refused: new Map() };
-
-export const moveReasons = ['bring', 'expel', 'memory', 'owner', 'slower', 'cost', 'asked'] as const;
-
-/** Reason of a move; `asked` is `migrate PID NODE`, the others come from these rules. */
-export type MoveReason = (typeof moveReasons)[number];
-
-export type Decision =
-  | { readonly kind: 'move'; readonly job: string; readonly to: number; readonly reason: MoveReason }
-  /** `no-job`: no job may move. `no-node`: no node is known that might take one. `settled`: no move would be an improvement. */
-  | { readonly kind: 'stay'; readonly why: 'no-job' | 'no-node' | 'settled' };
 
 /** Factor by which a job counts more on the node that it would go to, so that jobs do not go back and forth (Kerrighed's 1.30). */
 export const stability = 1.3;

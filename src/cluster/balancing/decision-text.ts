@@ -1,5 +1,5 @@
 // Writes the decision of a balancer in words, for `why`.
-import type { Decision, MoveReason } from './balance.ts';
+import type { Decision, MoveReason } from './situation.ts';
 
 const reasons: Readonly<Record<MoveReason, string>> = {
   bring: 'its home wants it back',

@@ -1,8 +1,9 @@
 // Decides whether this node takes a job that another node offers.
 // The node's own knowledge of itself decides, not what the other node had heard about it: so jobs do not flock to one node.
-import { demandAt, type MoveReason, nothingUnderWay, type Own, ownMachine, stability, type UnderWay } from './balance.ts';
+import { demandAt, ownMachine, stability } from './balance.ts';
 import { type Machine, marginal, plus, released, scaleOf } from './cost.ts';
 import type { Job } from './job.ts';
+import { type MoveReason, nothingUnderWay, type Own, type UnderWay } from './situation.ts';
 import { roomFor } from './ushering.ts';
 
 /** An offer: the job, and the node that it would leave, with the job still on it. */

@@ -1,9 +1,10 @@
 // Chooses where a job begins: `mosrun -b` asks for the best node before the job has run, so that no move is needed later.
 // docs/reference/openmosix.md 3.3 and 5.3.
-import { demandAt, type Own, ownMachine, type UnderWay } from './balance.ts';
+import { demandAt, ownMachine } from './balance.ts';
 import { marginal, plus, scaleOf } from './cost.ts';
 import type { Job } from './job.ts';
 import { machineOf, type NodeView, viewAgeMax } from './node-view.ts';
+import type { Own, UnderWay } from './situation.ts';
 
 /**
  * Returns nodes in the order in which they are offered the job (`admit` of each node decides), cheapest first. This node is among them, and last if no other

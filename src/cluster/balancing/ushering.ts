@@ -1,6 +1,7 @@
 // Decides which job leaves a node whose memory is short, and where it fits: memory ushering.
-import type { Decision, MoveReason, Own } from './balance.ts';
+
 import type { Job } from './job.ts';
+import type { Decision, MoveReason, Own } from './situation.ts';
 import { comesBack, open, type Situation } from './situation.ts';
 
 /** Memory pressure, in percent of time, at which paging has begun although the numbers say that there is memory. */

@@ -2,8 +2,7 @@
 import { ipv4Number } from '../../base/addresses.ts';
 import type { Pool } from '../questions.ts';
 import type { LeaseEntry } from './lease-entry.ts';
-import { PoolAddresses, type Slots } from './lease-pool.ts';
-import { busyUntil, type LeaseView, leaseLine, leaseView, letGo, type Owner, type Slot } from './lease-slot.ts';
+import { busyUntil, type LeaseView, leaseLine, leaseView, letGo, type Owner, PoolAddresses, type Slot, type Slots } from './lease-pool.ts';
 
 export class LeaseBook {
   readonly slots: Slots = new Map();

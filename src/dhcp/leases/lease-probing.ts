@@ -2,7 +2,7 @@
 import type { Ipv4 } from '../../base/addresses.ts';
 import type { ProbeVerdict } from '../../base/network/probe.ts';
 import type { PoolAddresses } from './lease-pool.ts';
-import { busyUntil, type Slot } from './lease-slot.ts';
+import { busyUntil, type Slot } from './lease-pool.ts';
 
 /** Number of free addresses kept ready at which a probe found nobody: enough for a rack that is switched on at once. */
 const stockMax = 256;

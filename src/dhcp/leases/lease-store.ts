@@ -8,7 +8,7 @@ import { Journal, readJournal } from '../../base/journal.ts';
 import type { Log } from '../../base/log.ts';
 import type { LeaseClaim, LeaseGrant, LeaseOffer, Leases, Pool } from '../questions.ts';
 import { type LeaseEntry, parseLeaseEntry } from './lease-entry.ts';
-import type { LeaseView } from './lease-slot.ts';
+import type { LeaseView } from './lease-pool.ts';
 import { LeaseTable, quarantine } from './lease-table.ts';
 import { advanceLeaseTime, type LeaseTime, leaseNow, startLeaseTime } from './lease-time.ts';
 import type { Prober } from './prober.ts';

@@ -5,8 +5,8 @@ import type { LeaseClaim, LeaseGrant, LeaseOffer, Leases, Pool } from '../questi
 import { LeaseBook } from './lease-book.ts';
 import type { LeaseEntry } from './lease-entry.ts';
 import type { PoolAddresses } from './lease-pool.ts';
+import { type AvoidReason, isHeldForOther, isLeased, leaseLine, type Owner, type Slot } from './lease-pool.ts';
 import { LeaseProbing, type WantedProbe } from './lease-probing.ts';
-import { type AvoidReason, isHeldForOther, isLeased, leaseLine, type Owner, type Slot } from './lease-slot.ts';
 
 /**
  * Time for which an offered address is kept, in milliseconds: a boot ROM collects offers for 4 s and repeats a lost REQUEST after 4, 8 and 16 s (RFC 2131

@@ -5,6 +5,18 @@ import type { AccountStatus } from './account-status.ts';
 import { parseSize } from './quantities.ts';
 import { publicKeyFault } from './ssh-keys.ts';
 
+/** The setting `users_from_server`: the accounts of this server that nodes get. */
+export interface ServerUsers {
+  /** The smallest and the largest user number, both included. */
+  readonly first: number;
+  readonly last: number;
+  readonly passwords: boolean;
+  /** Names of system groups whose members are members on the nodes too. */
+  readonly groups: readonly string[];
+  /** Names of accounts that nodes do not get. */
+  readonly except: readonly string[];
+}
+
 export interface Group {
   readonly name: string;
   readonly gid: number;

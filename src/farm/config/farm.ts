@@ -3,15 +3,14 @@ import { type Cidr, type Ipv4, ipv4Number, type Mac, prefixMask } from '../../ba
 import type { BootAction, LoaderChoice } from '../../boot/plan.ts';
 import type { CustomOption, DhcpMode } from '../../dhcp/questions.ts';
 import type { Access } from '../../nfs/access.ts';
-import type { TagClient } from '../../overlay/tags/tags.ts';
 import type { Power } from '../../power/setting.ts';
 import type { Quota } from '../../tree/private/quota.ts';
-import type { Group, UserAccount } from './accounts.ts';
+import type { TagClient } from '../../tree/tags/tags.ts';
+import type { Group, ServerUsers, UserAccount } from './accounts.ts';
 import type { BackupSetting } from './backup-setting.ts';
 import type { BatchSetting } from './batch-setting.ts';
 import { bytesText, clientIdText } from './identifiers.ts';
 import type { OpenmosixSetting } from './openmosix-setting.ts';
-import type { ServerUsers } from './server-accounts.ts';
 import type { SharedPath } from './shared.ts';
 import type { Vars, VarsLayer } from './vars.ts';
 

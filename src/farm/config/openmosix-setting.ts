@@ -1,6 +1,6 @@
 // The setting `openmosix:` of farm.yaml, and the lines of openmosix.config that nodes get for it.
 import * as z from 'zod';
-import { awayMinutesMax, hoursForm } from '../../agent/settings/openmosix-config.ts';
+import { awayMinutesMax, hoursForm } from '../../cluster/formats/openmosix-config.ts';
 
 /** The schema of `openmosix:`. Each value is inherited separately. */
 export const openmosixShape = z.strictObject({

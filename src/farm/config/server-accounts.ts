@@ -2,20 +2,9 @@
 import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
 import { shadowFields, shadowStatus } from './account-status.ts';
+import type { ServerUsers } from './accounts.ts';
 import { accountNameSchema, firstId, type Group, lastId, pathSchema, type UserAccount } from './accounts.ts';
 import type { Farm } from './farm.ts';
-
-/** The setting `users_from_server`: the accounts of this server that nodes get. */
-export interface ServerUsers {
-  /** The smallest and the largest user number, both included. */
-  readonly first: number;
-  readonly last: number;
-  readonly passwords: boolean;
-  /** Names of system groups whose members are members on the nodes too. */
-  readonly groups: readonly string[];
-  /** Names of accounts that nodes do not get. */
-  readonly except: readonly string[];
-}
 
 const range = z.string({ error: 'expected numbers of users such as 1000-59999' }).transform((text, context) => {
   const [, first = '', last = ''] = /^(\d{1,10})-(\d{1,10})$/.exec(text) ?? [];

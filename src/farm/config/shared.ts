@@ -1,7 +1,7 @@
 // Rules of shared paths, directories that several nodes have in common: which paths are allowed, and their file handles.
 import { createHash } from 'node:crypto';
 import type { Complaint } from '../../base/complaints.ts';
-import { checkpointsPath } from '../../cluster/server-messages/jobs.ts';
+import { checkpointsPath } from '../../cluster/messages/server/jobs.ts';
 import { type Access, overflowId } from '../../nfs/access.ts';
 
 /** A directory of the nodes' roots that is one tree for all nodes whose profiles share it. */

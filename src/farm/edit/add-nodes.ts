@@ -1,31 +1,15 @@
-// Adds machines to farm.yaml, for `farm add-node`, imports and strangers: chooses the next free name, id and address.
-import type { Ipv4 } from '../../base/addresses.ts';
 import { complaintsOf, inWords, nearest } from '../../base/complaints.ts';
 import { FarmError } from '../../base/errors.ts';
 import { parseFarm } from '../config/config.ts';
 import { ambiguousName } from '../config/doubts.ts';
-import { cardsIdentity, cardsOf, type Farm, identityText, type Node, type NodeIdentity, nameShape, serverName } from '../config/farm.ts';
+import { cardsIdentity, cardsOf, type Farm, identityText, type Node, nameShape, serverName } from '../config/farm.ts';
 import { identitiesOf, nameFault } from '../config/fit.ts';
 import { keysAt, nodeShape, tagShape } from '../config/schema.ts';
 import { type EditedConfig, editConfig } from './edit-config.ts';
 import { changeNodes, insertNodes, type NodeChange, type NodeEntry } from './nodes-text.ts';
 import type { Refusal } from './refusal.ts';
+import type { NewNode } from './taken.ts';
 import { isKept, Taken } from './taken.ts';
-
-/** A machine that is to become a node. Name, address and id are the next free ones if they are left out; one identity is needed at least. */
-export interface NewNode extends NodeIdentity {
-  /** File and line of the machine in a list, such as hosts.csv:3, for messages. */
-  readonly place?: string | undefined;
-  readonly name?: string | undefined;
-  readonly address?: Ipv4 | undefined;
-  readonly id?: number | undefined;
-  readonly profile?: string | undefined;
-  readonly tags?: readonly string[] | undefined;
-  /** Further keys of the node in farm.yaml, with their values. */
-  readonly extra?: NodeChange;
-  /** Name of the network to take an address from. Without it the first network with a free address is taken. */
-  readonly network?: string | undefined;
-}
 
 export interface AddedNodes extends EditedConfig {
   readonly added: readonly Node[];

@@ -3,8 +3,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { cardsIdentity, cardsOf, type Node } from '../config/farm.ts';
 import { identitiesOf } from '../config/fit.ts';
 import { clientIdText } from '../config/identifiers.ts';
-import type { NewNode } from './add-nodes.ts';
 import { type NodeChange, relayPortValue } from './nodes-text.ts';
+import type { NewNode } from './taken.ts';
 
 /** A value that a list changes, by its key in farm.yaml or `name`. */
 export interface Difference {

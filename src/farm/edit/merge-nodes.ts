@@ -2,13 +2,14 @@
 import { FarmError } from '../../base/errors.ts';
 import { parseFarm } from '../config/config.ts';
 import type { Farm } from '../config/farm.ts';
-import { type AddedNodes, addedNodes, insertPlanned, type NewNode, type Planned, planNodes } from './add-nodes.ts';
+import { type AddedNodes, addedNodes, insertPlanned, type Planned, planNodes } from './add-nodes.ts';
 import { isServed } from './ask-server.ts';
 import { moveKept, refuseToMove } from './change-nodes.ts';
 import { editConfig } from './edit-config.ts';
 import { type Difference, knownMachines, updatedNode } from './known-machines.ts';
 import { changeNodes, nodesAsWritten, renameNodes } from './nodes-text.ts';
 import type { Refusal } from './refusal.ts';
+import type { NewNode } from './taken.ts';
 
 /** A node that the list has too, by its name before the import. */
 export interface KnownNode {

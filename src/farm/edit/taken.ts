@@ -3,11 +3,27 @@ import { existsSync } from 'node:fs';
 import { type Ipv4, ipv4FromNumber, ipv4Number, looksReserved } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { privateDirectory } from '../config/directory.ts';
+import type { NodeIdentity } from '../config/farm.ts';
 import { type Farm, identityText, type Network } from '../config/farm.ts';
 import { addressComplaint, identitiesOf } from '../config/fit.ts';
 import { networkFinder } from '../config/registry.ts';
 import { idMax } from '../config/schema.ts';
-import type { NewNode } from './add-nodes.ts';
+import type { NodeChange } from './nodes-text.ts';
+
+/** A machine that is to become a node. Name, address and id are the next free ones if they are left out; one identity is needed at least. */
+export interface NewNode extends NodeIdentity {
+  /** File and line of the machine in a list, such as hosts.csv:3, for messages. */
+  readonly place?: string | undefined;
+  readonly name?: string | undefined;
+  readonly address?: Ipv4 | undefined;
+  readonly id?: number | undefined;
+  readonly profile?: string | undefined;
+  readonly tags?: readonly string[] | undefined;
+  /** Further keys of the node in farm.yaml, with their values. */
+  readonly extra?: NodeChange;
+  /** Name of the network to take an address from. Without it the first network with a free address is taken. */
+  readonly network?: string | undefined;
+}
 
 /** Returns true if a node that has left the farm wrote files under this name: another machine must not get them by chance. */
 export function isKept(directory: string, name: string): boolean {

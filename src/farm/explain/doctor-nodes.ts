@@ -1,8 +1,8 @@
 // Names the nodes that need somebody, with the remedy: for `farm doctor` and for the page. Pure.
-import { slowLink } from '../../cluster/server-messages/report.ts';
+import { slowLink } from '../../cluster/messages/server/report.ts';
 import { foldNames } from '../config/host-range.ts';
 import type { NodeStatus } from '../machines/status.ts';
-import type { Finding } from './doctor.ts';
+import type { Finding } from './finding.ts';
 
 export interface NodeFinding extends Finding {
   readonly nodes: readonly string[];

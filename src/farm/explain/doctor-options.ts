@@ -2,7 +2,7 @@
 import { firmwareFault } from '../../dhcp/firmware-options.ts';
 import { optionName } from '../../dhcp/known-options.ts';
 import type { Farm, FarmOption } from '../config/farm.ts';
-import type { Finding } from './doctor.ts';
+import type { Finding } from './finding.ts';
 
 /** Returns a finding for each such option, by the place where it stands. */
 export function optionFindings({ options, networks, profiles, nodes }: Farm): readonly Finding[] {

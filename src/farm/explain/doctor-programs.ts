@@ -1,6 +1,6 @@
 // Finds the programs that a server needs and lacks, and makes the one line that installs them: for `farm doctor`.
 import { isInstalled } from '../../base/processes.ts';
-import type { Finding } from './doctor.ts';
+import type { Finding } from './finding.ts';
 
 /** The programs without which a step of docs/start.md fails, each with its Debian package. */
 const serverPrograms: Readonly<Record<string, string>> = {

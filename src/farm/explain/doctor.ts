@@ -5,14 +5,7 @@ import { doubtsOf } from '../config/doubts.ts';
 import { cidrText, type Farm, type Network } from '../config/farm.ts';
 import type { OverlayFault } from '../published/farm-overlay.ts';
 import { optionFindings } from './doctor-options.ts';
-
-export interface Finding {
-  readonly check: string;
-  /** `bad` if nodes will not boot, `warn` if they may not boot or something else will go wrong. */
-  readonly state: 'ok' | 'warn' | 'bad';
-  readonly says: string;
-  readonly remedy?: string;
-}
+import type { Finding } from './finding.ts';
 
 /** A network card of this machine. */
 export interface ServerCard {

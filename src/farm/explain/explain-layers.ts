@@ -1,9 +1,10 @@
 // Finds all versions of a file name in the layers of a node's root, and says why each is taken or not: `farm explain`.
-import { fitOf, isHiddenName, order, parseTaggedName, plainOf, type TagClient } from '../../overlay/tags/tags.ts';
+
 import { type Base, type BaseObject, basePath, firstOverlayId, firstPrivateId } from '../../tree/base.ts';
-import type { PrivateObject } from '../../tree/private/changes.ts';
 import type { PrivateEntry } from '../../tree/private/private-names.ts';
 import type { PrivateState } from '../../tree/private/private-state.ts';
+import type { PrivateObject } from '../../tree/private/rows.ts';
+import { fitOf, isHiddenName, order, parseTaggedName, plainOf, type TagClient } from '../../tree/tags/tags.ts';
 import type { DirectoryEntry, Kind, Name, ObjectId } from '../../tree/tree.ts';
 
 export type LayerName = 'private' | 'overlay' | 'image' | 'shared';

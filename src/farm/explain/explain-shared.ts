@@ -1,7 +1,7 @@
 // Looks into the directory of a shared path, with tagged names resolved for one client: `farm explain`.
 import { lstatSync, readdirSync, readlinkSync, type Stats } from 'node:fs';
-import { TagIndex } from '../../overlay/tags/tag-index.ts';
-import type { TagClient } from '../../overlay/tags/tags.ts';
+import { TagIndex } from '../../tree/tags/tag-index.ts';
+import type { TagClient } from '../../tree/tags/tags.ts';
 import type { Kind, Name } from '../../tree/tree.ts';
 import { bestFirst, join, type LayerLookup, type LayerObject, rankText, shown, whyMissing } from './explain-layers.ts';
 

@@ -2,8 +2,8 @@
 import { type Ipv4, type Mac, mac, parseIpv4, parseMac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { cardsIdentity, nameShape } from '../config/farm.ts';
-import type { NewNode } from '../edit/add-nodes.ts';
 import type { Refusal } from '../edit/refusal.ts';
+import type { NewNode } from '../edit/taken.ts';
 
 export interface Imported {
   readonly nodes: readonly NewNode[];

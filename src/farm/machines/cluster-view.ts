@@ -1,8 +1,8 @@
 // Keeps the latest news about each cluster node, from the reports in which nodes tell of each other. Pure.
 import type { Facts } from '../../cluster/entry.ts';
 import type { MemberState } from '../../cluster/members.ts';
+import type { SeenMember } from '../../cluster/messages/server/report.ts';
 import type { MonitorNode } from '../../cluster/monitor.ts';
-import type { SeenMember } from '../../cluster/server-messages/report.ts';
 
 export interface ClusterWord {
   readonly state: MemberState;

@@ -1,6 +1,6 @@
 // Rules that tell from requests and reports how far a machine is between power-on and cluster member. Pure.
 import type { Ipv4, Mac } from '../../base/addresses.ts';
-import { reportInterval } from '../../cluster/server-messages/report.ts';
+import { reportInterval } from '../../cluster/messages/server/report.ts';
 import type { BootClient } from '../../dhcp/pxe.ts';
 
 /** The stages of a boot, in their order. `seen` is for machines that are no nodes, and `failed` for nodes that reported a failure. */

@@ -1,7 +1,7 @@
 // Decides when overlay.tar has a node's secrets: once in each boot, for the initramfs, while no user's process runs on the node.
 // The initramfs and a user's curl come from the same address, so the decision rests on what an unprivileged process cannot do.
 import type { Clock } from '../../base/clock.ts';
-import { reportInterval } from '../../cluster/server-messages/report.ts';
+import { reportInterval } from '../../cluster/messages/server/report.ts';
 import type { DhcpExchange } from '../../dhcp/exchange.ts';
 import { isInitramfs } from '../../dhcp/pxe.ts';
 import type { Node } from '../config/farm.ts';

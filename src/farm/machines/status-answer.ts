@@ -1,7 +1,7 @@
 // Reads the status of a farm from the answer of the running server. `farm status` loads this file, so it imports little.
 import { amount, type Fields, fields, flag, list, oneOf, perhaps, present, text, texts, whole } from '../../base/fields.ts';
 import type { MemberState } from '../../cluster/members.ts';
-import { readFacts, readHardware } from '../../cluster/server-messages/facts.ts';
+import { readFacts, readHardware } from '../../cluster/messages/server/facts.ts';
 import type { ClusterWord } from './cluster-view.ts';
 import type { AgentSummary, FarmStatus, NodeStatus, Stranger } from './status.ts';
 

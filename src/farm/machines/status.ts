@@ -1,6 +1,6 @@
 // Makes the status of a farm, for `farm status`: all nodes with their stage, and the machines that are no nodes.
 
-import type { AgentReport } from '../../cluster/server-messages/report.ts';
+import type { AgentReport } from '../../cluster/messages/server/report.ts';
 import type { DamagedImage } from '../../image/built.ts';
 import { cardsOf, type Farm, type Node } from '../config/farm.ts';
 import type { OverlayFault } from '../published/farm-overlay.ts';

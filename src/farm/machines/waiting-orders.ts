@@ -1,7 +1,7 @@
 // Keeps the orders of `farm ctl` until the nodes have answered them.
 // They are in memory only, because the command that gave an order waits for the answer.
 import { FarmError } from '../../base/errors.ts';
-import { encodeOrders, type Order, type OrderResult } from '../../cluster/server-messages/orders.ts';
+import { encodeOrders, type Order, type OrderResult } from '../../cluster/messages/server/orders.ts';
 
 /** Time that a node has to answer an order, in milliseconds: that of three reports, which carry orders and answers, and of a command on a busy node. */
 export const orderPatience = 60_000;

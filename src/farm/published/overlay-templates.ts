@@ -3,7 +3,7 @@ import { nearest } from '../../base/complaints.ts';
 import { FarmError } from '../../base/errors.ts';
 import { type OverlaySource, type RenderContext, renderOverlay } from '../../overlay/render.ts';
 import { landingPath, readOverlaySources } from '../../overlay/sources.ts';
-import { fitOf, parseTaggedName, type Tag } from '../../overlay/tags/tags.ts';
+import { fitOf, parseTaggedName, type Tag } from '../../tree/tags/tags.ts';
 import { type Farm, tagClient } from '../config/farm.ts';
 
 /** A template of one name. `path` has no `.hbs`, and its tags as they are written: a farm's own template with the same path replaces the built-in one. */

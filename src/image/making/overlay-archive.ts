@@ -2,8 +2,8 @@
 // These are the rendered overlays and the image's tagged files.
 import { readFileSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
-import type { TagClient } from '../../overlay/tags/tags.ts';
 import { type Base, type BaseObject, firstOverlayId, firstPrivateId } from '../../tree/base.ts';
+import type { TagClient } from '../../tree/tags/tags.ts';
 import { snapshotPath } from '../agent-snapshot.ts';
 import { type TarEntry, tarEnd, tarHead, tarPadding } from '../formats/tar.ts';
 

@@ -1,9 +1,9 @@
 // The operations on a job: why it stays, and moving it. Both are questions to the agent of the job's home.
 import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
-import { readWhere, readWhy } from '../../cluster/server-messages/jobs.ts';
+import { readWhere, readWhy } from '../../cluster/messages/server/jobs.ts';
 import type { Node } from '../../farm/config/farm.ts';
-import { actPatience, listPatience } from '../../farm/jobs.ts';
+import { actPatience, listPatience } from '../../farm/jobs/jobs.ts';
 import { textShape } from '../shapes.ts';
 import { type Call, nodeNamed, type Operation, order, reading } from './operation.ts';
 

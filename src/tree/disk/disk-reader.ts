@@ -4,9 +4,9 @@ import { type BigIntStats, closeSync, fstatSync, readlinkSync, statfsSync } from
 import process from 'node:process';
 import type { Clock } from '../../base/clock.ts';
 import { run } from '../../base/processes.ts';
-import type { TagIndex } from '../../overlay/tags/tag-index.ts';
 import { ioError, readFully } from '../open-files.ts';
 import type { DiskSpace } from '../private/quota.ts';
+import type { TagIndex } from '../tags/tag-index.ts';
 import { type Attributes, type DirectoryEntry, type Name, nameMax, type ObjectId, type Space, TreeError } from '../tree.ts';
 import { at, type Descriptors, holding, look, openLatest, pathOnly, reopen, stale } from './descriptors.ts';
 import { indexAfter, Listings } from './listing.ts';

@@ -1,6 +1,6 @@
 // Remembers the tagged names of directories on disk, so that a LOOKUP need not read the directory.
 import { type BigIntStats, readdirSync } from 'node:fs';
-import { TagIndex } from '../../overlay/tags/tag-index.ts';
+import { TagIndex } from '../tags/tag-index.ts';
 import type { Name, ObjectId } from '../tree.ts';
 import { at } from './descriptors.ts';
 

@@ -1,7 +1,7 @@
 // A client's view of a disk tree with tagged names: node n1 sees `file$$HOST=n1$$` as `file`.
-// The rules are in overlay/tags/tag-index.ts.
-import type { TagIndex } from '../../overlay/tags/tag-index.ts';
-import { isHiddenName, plainOf, type TagClient } from '../../overlay/tags/tags.ts';
+// The rules are in tree/tags/tag-index.ts.
+import type { TagIndex } from '../tags/tag-index.ts';
+import { isHiddenName, plainOf, type TagClient } from '../tags/tags.ts';
 import type { AttributeChange, Attributes, DirectoryEntry, Name, NewObject, ObjectId, Space, Tree, TreeUser } from '../tree.ts';
 import { TreeError } from '../tree.ts';
 import { UserViews } from '../user-views.ts';

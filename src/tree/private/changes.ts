@@ -2,19 +2,9 @@
 
 import { WireError } from '../../base/errors.ts';
 import { isSeries } from '../number-series.ts';
-import type { Attributes, Kind, Name, ObjectId, Timestamp } from '../tree.ts';
+import type { Kind, Name, ObjectId } from '../tree.ts';
+import type { PrivateObject } from './rows.ts';
 import { areDeltas, fileColumns, unsignedColumns } from './rows.ts';
-
-/** An object that the node created, or an object of the base that it changed. The latter keeps its id. */
-export interface PrivateObject extends Attributes {
-  /** The directory that contains this one; correct for directories only. */
-  readonly parent: ObjectId;
-  readonly target: string | undefined;
-  /** The place of a file's bytes: `base` for a file of the base, else the number of a private content. Undefined for other kinds of objects. */
-  readonly content: 'base' | number | undefined;
-  /** The ctime in the base when the object was last compared with it. If the base has another ctime now, the object was changed there. */
-  readonly below?: Timestamp | undefined;
-}
 
 /** A change of one object or name. An entry of the journal is a list of changes, which are applied all or not at all. */
 export type Change =

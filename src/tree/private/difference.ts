@@ -1,10 +1,11 @@
 // Lists the differences between a private tree and its base, path by path, for `farm private`.
-import type { TagClient } from '../../overlay/tags/tags.ts';
-import { parseTaggedName } from '../../overlay/tags/tags.ts';
+
 import { type Base, firstPrivateId } from '../base.ts';
+import type { TagClient } from '../tags/tags.ts';
+import { parseTaggedName } from '../tags/tags.ts';
 import type { Kind, Name, ObjectId } from '../tree.ts';
-import type { PrivateObject } from './changes.ts';
 import type { PrivateState } from './private-state.ts';
+import type { PrivateObject } from './rows.ts';
 
 export interface Difference {
   /** Path from the root, `/etc/hosts`, one character a byte. */

@@ -2,10 +2,10 @@
 // The calls that change objects are in layered-tree.ts.
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../base/clock.ts';
-import { plainOf, type TagClient } from '../../overlay/tags/tags.ts';
 import { type Base, type BaseObject, type Content, firstPrivateId } from '../base.ts';
 import type { FileCache } from '../file-cache.ts';
 import { type OpenFiles, readFully } from '../open-files.ts';
+import { plainOf, type TagClient } from '../tags/tags.ts';
 import { type Attributes, type DirectoryEntry, type Name, nameMax, type ObjectId, TreeError } from '../tree.ts';
 import type { PrivateStore } from './private-store.ts';
 import { type DiskSpace, type Quota, unlimited } from './quota.ts';

@@ -5,11 +5,12 @@ import type { Content } from '../base.ts';
 import { type AttributeChange, type Name, type NewObject, nameMax, type ObjectId, type Space, type Tree, TreeError, type TreeUser } from '../tree.ts';
 import { UserViews } from '../user-views.ts';
 import { ChangeClock } from './change-clock.ts';
-import type { Change, PrivateObject } from './changes.ts';
+import type { Change } from './changes.ts';
 import { type LayeredOptions, LayeredReader } from './layered-reader.ts';
 import { inBlocks } from './private-state.ts';
 import { checkQuota, growth, objectBytes, spaceWithin } from './quota.ts';
 import { copiedUp } from './reconcile.ts';
+import type { PrivateObject } from './rows.ts';
 import { footprint } from './sparse-copy.ts';
 
 /** Most names of one object, as on ext4. */

@@ -1,7 +1,7 @@
 // The objects of a private tree by their ids. The node's own files are rows of numbers, which the garbage collector need not look at.
 import { NumberMap } from '../large-maps.ts';
 import type { Kind, ObjectId } from '../tree.ts';
-import type { PrivateObject } from './changes.ts';
+import type { PrivateObject } from './rows.ts';
 import { contentColumn, fileColumns, isOwnFile, readRow, writeRow } from './rows.ts';
 
 /** Rows that are allocated at once: 30 KiB, which also the smallest tree takes. */

@@ -4,11 +4,12 @@ import { firstPrivateId } from '../base.ts';
 import { NumberMap } from '../large-maps.ts';
 import { NumberSeries } from '../number-series.ts';
 import type { Name, ObjectId } from '../tree.ts';
-import type { Change, PrivateObject } from './changes.ts';
+import type { Change } from './changes.ts';
 import { LeftOpen } from './left-open.ts';
 import { NewNumbers } from './new-numbers.ts';
 import { PrivateNames } from './private-names.ts';
 import { PrivateObjects } from './private-objects.ts';
+import type { PrivateObject } from './rows.ts';
 import { fileColumns, readRow } from './rows.ts';
 
 /** Size of a private tree: `bytes` of its contents on disk, and `objects` that the node created or whose contents it copied. */

@@ -1,8 +1,8 @@
 // Limits the growth of private trees: each has a quota, and all together must leave some of the server's disk free.
 import type { Clock } from '../../base/clock.ts';
 import { type Space, TreeError } from '../tree.ts';
-import type { PrivateObject } from './changes.ts';
 import { contentBytes, inBlocks, type Usage } from './private-state.ts';
+import type { PrivateObject } from './rows.ts';
 
 /**
  * Limits of one private tree: `bytes` on the server's disk, without holes, as the quotas of ext4 and XFS count them; and `objects` that the node created or

@@ -1,7 +1,7 @@
 // Carries the changes of a private tree over to another version of the image, where the same files have other ids.
 import { forEach, type Steps } from '../../base/steps.ts';
-import { parseTaggedName } from '../../overlay/tags/tags.ts';
 import { type Base, basePath, firstPrivateId, lastPrivateNumber, resolveBasePath } from '../base.ts';
+import { parseTaggedName } from '../tags/tags.ts';
 import type { Name, ObjectId } from '../tree.ts';
 import type { Change } from './changes.ts';
 import { PrivateState } from './private-state.ts';

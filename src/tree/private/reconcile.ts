@@ -1,12 +1,13 @@
 // Adapts a private tree to a changed base: corrects link counts and updates copied attributes.
 import { forEach, type Steps } from '../../base/steps.ts';
-import type { TagClient } from '../../overlay/tags/tags.ts';
 import { type Base, type BaseObject, firstPrivateId } from '../base.ts';
 import { NumberMap } from '../large-maps.ts';
+import type { TagClient } from '../tags/tags.ts';
 import { isSameTime, nextTime } from '../timestamp.ts';
 import type { Name, ObjectId } from '../tree.ts';
-import type { Change, PrivateObject } from './changes.ts';
+import type { Change } from './changes.ts';
 import type { PrivateState } from './private-state.ts';
+import type { PrivateObject } from './rows.ts';
 
 /** Returns the private object that stands for an object of the base directly after it was copied. */
 export function copiedUp(object: BaseObject): PrivateObject {

@@ -4,9 +4,9 @@ import { firstPrivateId } from '../base.ts';
 import { NumberMap } from '../large-maps.ts';
 import { isLater } from '../timestamp.ts';
 import type { ObjectId } from '../tree.ts';
-import type { PrivateObject } from './changes.ts';
 import type { Contents, Found } from './contents.ts';
 import { inBlocks, type PrivateState } from './private-state.ts';
+import type { PrivateObject } from './rows.ts';
 import type { UnusedContents } from './unused-contents.ts';
 
 /** Most files are compared when they are first used, so that a tree opens without reading a million inodes. */

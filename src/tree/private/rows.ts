@@ -1,6 +1,17 @@
 // Writes the files that a node has made as rows of numbers, which take a fraction of the memory of objects and of the time to read them from a journal.
 import { firstPrivateId } from '../base.ts';
-import type { PrivateObject } from './changes.ts';
+import type { Attributes, ObjectId, Timestamp } from '../tree.ts';
+
+/** An object that the node created, or an object of the base that it changed. The latter keeps its id. */
+export interface PrivateObject extends Attributes {
+  /** The directory that contains this one; correct for directories only. */
+  readonly parent: ObjectId;
+  readonly target: string | undefined;
+  /** The place of a file's bytes: `base` for a file of the base, else the number of a private content. Undefined for other kinds of objects. */
+  readonly content: 'base' | number | undefined;
+  /** The ctime in the base when the object was last compared with it. If the base has another ctime now, the object was changed there. */
+  readonly below?: Timestamp | undefined;
+}
 
 export type OwnFile = PrivateObject & { readonly content: number };
 

@@ -1,7 +1,8 @@
 // Describes the state of a private tree by few changes, from which its journal is written anew.
 import type { ObjectId } from '../tree.ts';
-import type { Change, PrivateObject } from './changes.ts';
+import type { Change } from './changes.ts';
 import type { PrivateState } from './private-state.ts';
+import type { PrivateObject } from './rows.ts';
 import { fileColumns, isOwnFile, toDeltas, writeRow } from './rows.ts';
 
 /** Most files of one change. A damaged line of the journal costs all of them. */

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { backOff, startReporter } from '../../../src/agent/reports/report.ts';
-import type { AgentReport } from '../../../src/cluster/server-messages/report.ts';
+import type { AgentReport } from '../../../src/cluster/messages/server/report.ts';
 
 describe('the pause after a failure', () => {
   test.each([

@@ -11,7 +11,7 @@ import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { orderTaker } from '../../../src/agent/reports/run-orders.ts';
 import { orderKey } from '../../../src/cluster/key.ts';
-import { decodeResults, encodeOrders, resultsPath } from '../../../src/cluster/server-messages/orders.ts';
+import { decodeResults, encodeOrders, resultsPath } from '../../../src/cluster/messages/server/orders.ts';
 import { Orders } from '../../../src/farm/machines/waiting-orders.ts';
 import { hpcNode } from '../../support/hpc-cluster.ts';
 

@@ -6,7 +6,7 @@ import { Command } from 'commander';
 import { afterAll, describe, expect, it, vi } from 'vitest';
 import { ipv4, mac } from '../../../src/base/addresses.ts';
 import { leasesCommand, leasesText } from '../../../src/cli/server/leases.ts';
-import type { LeaseView } from '../../../src/dhcp/leases/lease-slot.ts';
+import type { LeaseView } from '../../../src/dhcp/leases/lease-pool.ts';
 import { leasesFile } from '../../../src/dhcp/leases/lease-store.ts';
 
 const farm = mkdtempSync(join(tmpdir(), 'farm-leases-'));

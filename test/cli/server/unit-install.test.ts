@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { unitCommand } from '../../../src/cli/server/unit.ts';
 import { loadFarm } from '../../../src/farm/config/config.ts';
-import { socketUnits } from '../../../src/farm/socket-units.ts';
-import { installUnits } from '../../../src/farm/unit-install.ts';
+import { socketUnits } from '../../../src/farm/systemd/socket-units.ts';
+import { installUnits } from '../../../src/farm/systemd/unit-install.ts';
 import { type Stand, standIn } from '../../support/on-path.ts';
 import { type Ran, runCommand } from '../../support/run-command.ts';
 

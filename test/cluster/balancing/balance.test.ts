@@ -1,13 +1,14 @@
 // Tests which job leaves a node and where it goes: a table for each rule, and properties that hold for any news.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type Decision, decide, demandAt, nothingUnderWay, type Own, ownMachine, type UnderWay } from '../../../src/cluster/balancing/balance.ts';
+import { decide, demandAt, ownMachine } from '../../../src/cluster/balancing/balance.ts';
 import { cost, type Machine, marginal, minus, plus, released, scaleOf } from '../../../src/cluster/balancing/cost.ts';
 import { decayed, decayKeeps, type Job } from '../../../src/cluster/balancing/job.ts';
 import { admit } from '../../../src/cluster/balancing/job-admission.ts';
 import { ratesFirst } from '../../../src/cluster/balancing/move-time.ts';
 import { machineOf, type NodeView, viewAgeMax, viewsOf } from '../../../src/cluster/balancing/node-view.ts';
 import { places } from '../../../src/cluster/balancing/placement.ts';
+import { type Decision, nothingUnderWay, type Own, type UnderWay } from '../../../src/cluster/balancing/situation.ts';
 import { type AdminFlags, noFlags } from '../../../src/cluster/entry.ts';
 import { newTable } from '../../../src/cluster/members.ts';
 import { facts } from '../facts.ts';

@@ -6,9 +6,10 @@ import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { FarmError } from '../../../src/base/errors.ts';
+import type { ServerUsers } from '../../../src/farm/config/accounts.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 import { readServerAccounts, withAccounts } from '../../../src/farm/config/server-account-files.ts';
-import { type ServerUsers, serverAccounts, withServerAccounts } from '../../../src/farm/config/server-accounts.ts';
+import { serverAccounts, withServerAccounts } from '../../../src/farm/config/server-accounts.ts';
 import { LiveFarm } from '../../../src/farm/published/live.ts';
 
 const head = 'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n';

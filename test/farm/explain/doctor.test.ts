@@ -5,8 +5,9 @@ import { describe, expect, it } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 import type { Node } from '../../../src/farm/config/farm.ts';
-import { diagnose, type Finding, type ServerCard, type ServerFacts, type TriedPort, wantedPorts } from '../../../src/farm/explain/doctor.ts';
+import { diagnose, type ServerCard, type ServerFacts, type TriedPort, wantedPorts } from '../../../src/farm/explain/doctor.ts';
 import { tryPorts } from '../../../src/farm/explain/doctor-ports.ts';
+import type { Finding } from '../../../src/farm/explain/finding.ts';
 import { selectNodes } from '../../../src/farm/select-nodes.ts';
 
 const text = (network = '', rest = ''): string => `name: lab

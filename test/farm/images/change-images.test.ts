@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
-import { checkpointsPath } from '../../../src/cluster/server-messages/jobs.ts';
+import { checkpointsPath } from '../../../src/cluster/messages/server/jobs.ts';
 import { allSharedDirectory } from '../../../src/farm/config/directory.ts';
 import { collectGarbage, useVersion } from '../../../src/farm/images/change-images.ts';
 import { imageUses } from '../../../src/farm/images/image-uses.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
 import type { Fields, Log } from '../../../src/base/log.ts';
-import { checkpointsPath } from '../../../src/cluster/server-messages/jobs.ts';
+import { checkpointsPath } from '../../../src/cluster/messages/server/jobs.ts';
 import { Images } from '../../../src/farm/images/images.ts';
 import { LiveFarm } from '../../../src/farm/published/live.ts';
 import { finishWiping, privateTree, privateTrees, wipePrivate } from '../../../src/farm/roots/private-directories.ts';

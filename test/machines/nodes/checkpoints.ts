@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import type { JobsSeen } from '../../../src/farm/jobs.ts';
+import type { JobsSeen } from '../../../src/farm/jobs/jobs.ts';
 import { command, farm } from '../../support/farm-under-test.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 

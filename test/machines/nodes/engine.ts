@@ -1,6 +1,6 @@
 // Jobs that move with criu in real kernels: from one engine to another on the same node, and from n1 to n2. What the programs are: test/support/job-scenes.ts.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Round } from '../../../src/agent/job/types.ts';
+import type { Round } from '../../../src/agent/jobs/job/types.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
 /** Emulated machines start a program in seconds. */

@@ -1,0 +1,86 @@
+// Checks the order of the folders of src/, as a plugin of Biome: a file imports only from its own folder and from folders below it in this list.
+// @ts-expect-error Biome itself provides this module, when it loads a plugin.
+import { ast, defineRule, registerDiagnostic } from '@biomejs/runtime/plugin';
+
+/** The folders, from the lowest to the highest. Folders on one line may not import from each other. A file in this list counts as a folder of its own. */
+const levels = [
+  ['helpers'],
+  ['base'],
+  ['base/network', 'tree/tags', 'cluster/map', 'lab'],
+  ['tree', 'rpc', 'dhcp', 'ndp', 'ntp', 'tftp', 'cluster'],
+  ['tree/private', 'overlay', 'rpc/portmap', 'dhcp/leases', 'cluster/balancing'],
+  ['tree/disk', 'nfs', 'boot', 'image/formats'],
+  ['nfs/operations', 'image'],
+  ['nfs/v2', 'nfs/v3', 'image/root'],
+  ['nfs/mount.ts', 'image/boot', 'image/oci'],
+  ['nfs/server.ts', 'image/making'],
+  ['nlm', 'cluster/messages'],
+  ['cluster/link', 'cluster/formats', 'cluster/reported.ts', 'power'],
+  ['agent/mfs'],
+  ['agent/hpc', 'agent/settings'],
+  ['agent/machine', 'agent/membership'],
+  ['agent/jobs/job'],
+  ['agent/jobs/locks', 'agent/jobs/streams'],
+  ['agent/jobs/criu'],
+  ['agent/jobs/home', 'agent/jobs/moves'],
+  ['agent/jobs/adoption', 'agent/jobs/balancing', 'agent/jobs/checkpoints'],
+  ['agent', 'farm/config'],
+  ['farm/edit'],
+  ['farm/published', 'farm/import'],
+  ['farm/machines'],
+  ['farm/images'],
+  ['farm/roots', 'farm/explain'],
+  ['farm/users'],
+  ['farm'],
+  ['backup', 'batch', 'page'],
+  ['page/api', 'page/browser'],
+  ['page/page.ts'],
+  ['server'],
+  ['cli'],
+  ['cli/batch'],
+  ['cli/nodes', 'cli/users', 'cli/images', 'cli/files', 'cli/server', 'cli/lab', 'cli/help'],
+  ['cli/commands.ts'],
+  ['cli/main.ts'],
+];
+
+const levelOf = new Map(levels.flatMap((layers, level) => layers.map((layer) => /** @type {const} */ ([layer, level]))));
+
+export const layers = defineRule({
+  query: ast('JS_MODULE_SOURCE'),
+  run(node, { filePath }) {
+    const [, file] = /(?:^|.*\/)src\/(.+)$/.exec(filePath) ?? [];
+    const specifier = node.text.replace(/^\s*['"]|['"]\s*$/g, '');
+    if (file === undefined || !specifier.startsWith('.')) return;
+    // The project's package.json lies outside src/, and imports nothing.
+    if (specifier.endsWith('/package.json')) return;
+    const here = layerOf(file);
+    const there = layerOf(resolved(file, specifier));
+    if (there.startsWith('agent') && !here.startsWith('agent')) {
+      registerDiagnostic(node, 'error', 'Only src/agent may import src/agent. Move shared code to src/cluster.');
+      return;
+    }
+    if (here === there || Number(levelOf.get(there)) < Number(levelOf.get(here))) return;
+    const message = `src/${there} is not a layer below src/${here}: scripts/layers.mjs has the order. Reverse the import, or pass in a callback.`;
+    registerDiagnostic(node, 'error', message);
+  },
+});
+
+/** Returns the longest entry of the table that `path` lies in. Every folder directly below src/ has an entry. */
+function layerOf(path) {
+  let layer = path;
+  while (!levelOf.has(layer)) {
+    if (!layer.includes('/')) throw new Error(`scripts/layers.mjs does not say where src/${layer} belongs`);
+    layer = layer.slice(0, layer.lastIndexOf('/'));
+  }
+  return layer;
+}
+
+/** Resolves the `specifier` of an import in `file` to a path below src/. */
+function resolved(file, specifier) {
+  const parts = file.split('/').slice(0, -1);
+  for (const part of specifier.split('/')) {
+    if (part === '..') parts.pop();
+    else if (part !== '.') parts.push(part);
+  }
+  return parts.join('/');
+}

@@ -1,0 +1,211 @@
+// Makes a job of a plain process: criu copies the program into namespaces of its own, and the old process goes on as its deputy. docs/adoption.md
+// The copy stands frozen until the deputy is in place. Any failure before that leaves the program as it was, also when this agent is killed.
+
+import { closeSync, constants, existsSync, openSync } from 'node:fs';
+import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { FarmError, ifGone, sentence } from '../../../base/errors.ts';
+import { readJson, signed, text, whole } from '../../../base/fields.ts';
+import type { Log } from '../../../base/log.ts';
+import { run } from '../../../base/processes.ts';
+import { isJobId, type JobId } from '../../../cluster/job-id.ts';
+import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
+import { optional, shape } from '../../../cluster/messages/shapes.ts';
+import { cgroupOf, dumperOf, holders, type Place, type Places, systemPath } from '../criu/body.ts';
+import { Cgroup } from '../criu/cgroup.ts';
+import { commonOptions } from '../criu/criu.ts';
+import { criuError } from '../criu/criu-words.ts';
+import type { JobEngineService } from '../criu/engine.ts';
+import type { Ends } from '../criu/holder.ts';
+import { forgetRecord } from '../criu/job-record.ts';
+import { type Beginning, launch } from '../criu/launch.ts';
+import { locksOf } from '../criu/look.ts';
+import { forgetSession, mendImages } from '../criu/mending.ts';
+import { passLocks } from '../criu/passing-locks.ts';
+import { statOf, textNow } from '../criu/processes.ts';
+import { checkSameFiles } from '../criu/same-files.ts';
+import { letSleepOn, sleepersOf } from '../criu/sleepers.ts';
+import { deputyOf } from '../home/specification.ts';
+import { replaceFile } from '../job/kept-file.ts';
+import type { RunningJob } from '../job/types.ts';
+import { type Channel, channelWord } from './channels.ts';
+import { deputyScript } from './deputy-script.ts';
+import { cgroupsTop, holdTree, releaseTree } from './holding.ts';
+import { commonNice, hurriedNice, renice } from './hurrying.ts';
+import { injectScript } from './inject-script.ts';
+import { numbersIn, treeOf } from './plain-process.ts';
+import { relayScript, standingScript } from './relay-script.ts';
+import { checkTree, survey } from './survey.ts';
+
+export interface AdoptOptions {
+  readonly engine: Pick<JobEngineService, 'make' | 'places'>;
+  /** The directory in which the deputies of adopted programs have their FIFOs. Only root may write it. */
+  readonly deputies: string;
+  readonly log: Log;
+}
+
+/** Reads the facts by which a program goes on as it was. These are its cgroup, and once it is hurried, its start time and its own nice value. */
+const readOrigin = shape({ origin: text, start: optional(whole), nice: optional(signed) });
+type Origin = ReturnType<typeof readOrigin>;
+
+/** Files in the directory of a job that is being made: where its program came from, and that the deputy is in place. */
+const [originName, doneName] = ['origin.json', 'adopted'];
+/** Time for which criu or the injection of a killed agent may use no processor time before the next agent ends them, in milliseconds. */
+const helperPatience = 60_000;
+
+/**
+ * Adopts the process `spec.deputy`, which has begun at `start`, with its descendants; the job runs when this settles. `copied` is called before the process
+ * becomes the deputy. Throws `FarmError` `process.immovable`, `job.immovable`, `job.unrestorable`, and the program runs on as it was.
+ */
+export async function adopt(spec: JobSpec, start: number, copied: () => void, options: AdoptOptions): Promise<RunningJob> {
+  const { places } = options.engine;
+  const pid = spec.deputy;
+  const origin = join(cgroupsTop(), checkTree(pid, start)[0].cgroup);
+  const held = heldIn(origin, spec.id);
+  let channels: readonly Channel[] = [];
+  let nice: number | undefined;
+
+  const copy = async (place: Place, ends: Ends): Promise<number> => {
+    await makeDeputyFiles(options.deputies, spec);
+    writeOrigin(place, { origin });
+    const before = sleepersOf(treeOf(pid).flatMap((each) => numbersIn(`/proc/${each}/task`)));
+    await holdTree(pid, held);
+    channels = await survey(checkTree(pid, start, held));
+    nice = commonNice(held.threads());
+    writeOrigin(place, { origin, start, nice });
+    if (nice !== undefined) renice(held.threads(), hurriedNice);
+    const images = join(place.directory, 'images');
+    const heir = await passLocks(await locksOf(held.pids(), true), (passing) => places.passLocks(spec.home, passing));
+    const sleepers = sleepersOf(held.threads(), before);
+    await dump(spec, held, images, channels, helpersOf(places, spec.id)).finally(() => letSleepOn(sleepers));
+    await mendImages(images, sleepers);
+    const first = await restore(places, spec, place, ends, { images, channels, heir });
+    const threads = place.cgroup.threads().filter((thread) => thread !== first);
+    if (nice !== undefined) renice(threads, nice);
+    await rm(images, { recursive: true });
+    return first;
+  };
+  const replace = async ({ directory, cgroup }: Place): Promise<void> => {
+    copied();
+    const deputy = ['/usr/bin/perl', scriptIn(options.deputies), options.deputies, String(nice ?? ''), ...channels.map(channelWord)];
+    const words = ['-e', injectScript, '--', String(pid), origin, join(directory, doneName), channels.map(({ fd }) => fd).join(','), ...deputy];
+    await apart(helpersOf(places, spec.id), 'perl', words).catch((error: unknown) => {
+      throw new FarmError('process.immovable', `no deputy can take its place: ${sentence(error).split('\n').at(-1)?.trim()}`, 'say it again', error);
+    });
+    await cgroup.thaw().catch((error: unknown) => options.log('error', 'adoption.stuck', { job: spec.id, reason: sentence(error) }));
+  };
+
+  let isAdopted = false;
+  try {
+    const job = await options.engine.make(spec, copy, replace);
+    isAdopted = true;
+    return job;
+  } finally {
+    await finish(spec.id, { origin, start, nice }, isAdopted, options);
+  }
+}
+
+const heldIn = (origin: string, id: JobId): Cgroup => new Cgroup(join(origin, `farm-adopted-${id}`));
+const helpersOf = (places: Places, id: JobId): Cgroup => dumperOf({ cgroup: cgroupOf(places, id), spec: { id } });
+const scriptIn = (deputies: string): string => join(deputies, '..', 'deputy.pl');
+
+const writeOrigin = ({ directory }: Place, origin: Origin): void => replaceFile(join(directory, originName), JSON.stringify(origin));
+
+/** Runs a program in a cgroup that outlives the agent: a process that criu or the injection has half changed would be lost with them. */
+async function apart(group: Cgroup, program: string, args: readonly string[]): Promise<void> {
+  await group.make();
+  await run('sh', ['-c', /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"', group.path, program, ...args], { env: { PATH: systemPath } });
+}
+
+/** Makes all files that the deputy needs, so that nothing can fail once it has taken the program's place. */
+async function makeDeputyFiles(deputies: string, { deputy, uid, gid, id }: JobSpec): Promise<void> {
+  await writeFile(`${scriptIn(deputies)}.${id}`, deputyScript, { mode: 0o644 });
+  await rename(`${scriptIn(deputies)}.${id}`, scriptIn(deputies));
+  const directory = join(deputies, `new.${deputy}`);
+  await rm(directory, { recursive: true, force: true });
+  await mkdir(directory, { mode: 0o711 });
+  await run('sh', ['-c', /* sh */ 'mkfifo -m 600 in out err ctl ret && chown "$0" in out err ctl ret', `${uid}:${gid}`], { cwd: directory });
+}
+
+async function dump({ deputy }: JobSpec, held: Cgroup, images: string, channels: readonly Channel[], helpers: Cgroup): Promise<void> {
+  await mkdir(images, { mode: 0o700 });
+  const external = [...new Set(channels.flatMap((each) => each.external ?? []))].flatMap((name) => ['--external', name]);
+  const words = ['-t', String(deputy), '-D', images, '-o', 'criu.log', '--shell-job', '--freeze-cgroup', held.path, '--leave-running', ...external];
+  await apart(helpers, 'criu', ['dump', ...commonOptions, ...words]).catch((error: unknown) => {
+    throw criuError('job.immovable', 'made', `${logIn(images)}\n${sentence(error)}`);
+  });
+  if (channels.some(({ isTerminal }) => isTerminal)) await forgetSession(images);
+  // criu would give the program a time namespace apart from the job's, and could never save both together. At home the clocks are the same anyway.
+  await rm(join(images, 'timens-0.img'), { force: true });
+  await rm(join(images, 'criu.log'));
+}
+
+interface Dumped extends Pick<Beginning, 'heir'> {
+  readonly images: string;
+  readonly channels: readonly Channel[];
+}
+
+/** Starts the job's first process, the relay, which restores the program. Returns the relay's pid; all of the job stands frozen. */
+async function restore(places: Places, spec: JobSpec, place: Place, ends: Ends, { images, channels, heir }: Dumped): Promise<number> {
+  await writeFile(join(images, 'standing'), standingScript, { mode: 0o700 });
+  const { path } = place.cgroup;
+  const cgroupFiles = [join(path, 'cgroup.procs'), join(path, 'cgroup.freeze'), join(places.cgroups, holders, 'cgroup.procs')];
+  const fds = [openSync(images, 'r'), ...cgroupFiles.map((file) => openSync(file, constants.O_WRONLY))];
+  const criu = [...commonOptions, '-o', 'criu.log', '-d', '--restore-sibling', '--shell-job', '--auto-dedup'];
+  const words = [
+    ...[spec.deputy, spec.uid, spec.gid, channels.length].map(String),
+    ...channels.map((each) => `${channelWord(each)}=${each.inherited}`),
+    ...criu,
+  ];
+  try {
+    const main = /* sh */ 'exec perl -e "$FARM_RELAY" -- "$@"';
+    const first = await launch(places, spec, place, ends, { main, words, environment: { FARM_RELAY: relayScript }, fds, heir });
+    await checkSameFiles(images, place.cgroup.pids());
+    await place.cgroup.take(first);
+    return first;
+  } catch (error) {
+    const log = logIn(images);
+    throw log.includes('Error') ? criuError('job.unrestorable', 'made', log) : error;
+  } finally {
+    for (const fd of fds) closeSync(fd);
+  }
+}
+
+/** Returns criu's log; an empty text if criu did not get so far. */
+function logIn(images: string): string {
+  return textNow(join(images, 'criu.log'));
+}
+
+/** Ends an adoption. Either the program's old descendants go, and the deputy's directory shows; or all of them go on where they were. */
+async function finish(id: JobId, { origin, start, nice }: Origin, isAdopted: boolean, { engine, deputies }: AdoptOptions): Promise<void> {
+  const held = heldIn(origin, id);
+  const made = join(deputies, `new.${deputyOf(id)}`);
+  if (isAdopted) {
+    await held.kill();
+    // An agent that was killed may have got so far.
+    await rename(made, join(deputies, deputyOf(id))).catch(ifGone);
+  } else {
+    // An injection that has failed has taken the first process out of `held` already.
+    const pid = Number(deputyOf(id));
+    if (nice !== undefined) renice([...held.threads(), ...(statOf(pid)?.start === start ? numbersIn(`/proc/${pid}/task`) : [])], nice);
+    await releaseTree(held, new Cgroup(origin));
+    await rm(made, { recursive: true, force: true });
+  }
+  await held.remove();
+  await helpersOf(engine.places, id).remove();
+  await rm(join(engine.places.jobs, id, originName), { force: true });
+}
+
+/** Ends the adoptions that the previous agent had begun. Called before the engine looks for that agent's jobs. */
+export async function settleAdoptions(options: AdoptOptions): Promise<void> {
+  const { places } = options.engine;
+  for (const id of (await readdir(places.jobs)).filter((name) => isJobId(name) && existsSync(join(places.jobs, name, originName)))) {
+    const directory = join(places.jobs, id);
+    const origin = readJson(await readFile(join(directory, originName), 'utf8'), readOrigin);
+    if (!(await helpersOf(places, id).whenEmptyOrIdle(helperPatience))) await helpersOf(places, id).kill();
+    const isAdopted = existsSync(join(directory, doneName));
+    if (!isAdopted) await forgetRecord(directory); // the engine removes a copy that has no record
+    await finish(id, origin, isAdopted, options);
+    options.log('info', 'adoption.settled', { job: id, adopted: isAdopted });
+  }
+}

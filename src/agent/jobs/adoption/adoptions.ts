@@ -1,0 +1,220 @@
+// Keeps what this node knows of plain processes: which ones compute, what their users have asked for, and why an adoption has failed.
+// The balancer and /hpc see these processes as if they were jobs; one is adopted when it is to move. docs/adoption.md
+
+import { join } from 'node:path';
+import { FarmError, sentence } from '../../../base/errors.ts';
+import type { Job } from '../../../cluster/balancing/job.ts';
+import type { JobId } from '../../../cluster/job-id.ts';
+import type { Obstacle } from '../../../cluster/messages/jobs.ts';
+import { firstLuggage, noWishes } from '../../../cluster/messages/luggage.ts';
+import { mosrunNames } from '../../../cluster/mosrun-names.ts';
+import type { HpcJob } from '../../hpc/job-files.ts';
+import type { Adopting } from '../../settings/openmosix-config.ts';
+import { statOf, textNow } from '../criu/processes.ts';
+import { callerOf } from '../home/deputy.ts';
+import type { HomeTable } from '../home/home-table.ts';
+import type { HomeFacts } from '../home/specification.ts';
+import { jobIdOf, specOf } from '../home/specification.ts';
+import type { Hosting } from '../job/hosting.ts';
+import type { ThisNode } from '../job/this-node.ts';
+import { type AdoptOptions, adopt } from './adopt.ts';
+import { type Computing, computed, readCounters } from './computing.ts';
+import { openLocks } from './locks.ts';
+import { agentProcess, type PlainProcess, readTree, uidOf } from './plain-process.ts';
+import { isInJob, memoryOf, originOf, refusalsOf } from './refusals.ts';
+import { checkTree, checkUntouched } from './survey.ts';
+
+/** Pause between two looks at all processes, and time for which a process has to compute, in milliseconds. */
+const [lookEvery, steadyLeast] = [2000, 3000];
+/** Age at which a process is looked at again, in milliseconds. One `cat` in /hpc asks a dozen times. */
+const lookAge = { balancer: 30_000, hpc: 2000 };
+/** Shortest and longest pause after a failed adoption, in milliseconds. The pause doubles with each failure. */
+const [retryFirst, retryMax] = [30_000, 3_600_000];
+/** Most words of a command line that go into the job's description; they are for people only. */
+const wordsMax = 100;
+/** Memory that has to be free: the copy, with a part for criu's images, and criu itself. */
+const roomFor = (bytes: number): number => 1.25 * bytes + 32 * 2 ** 20;
+
+export interface AdoptionsOptions extends AdoptOptions {
+  readonly which: Exclude<Adopting, 'off'>;
+  readonly hosting: Pick<Hosting, 'take'>;
+  readonly table: HomeTable;
+  readonly facts: () => HomeFacts;
+  /** Returns the bytes of memory that are free. */
+  readonly free: () => number;
+}
+
+export interface Adoptions {
+  /** Looks at the processes if that is due, and returns those that may move as the balancer's rules see jobs. `isBusy`: plain processes use the processors. */
+  candidates(isBusy: boolean): readonly Job[];
+  /** Adopts a process; settles with the job's id when the job is the balancer's. Throws `FarmError`, and remembers the reason. */
+  adopt(pid: number): Promise<JobId>;
+  /** Describes a plain process as /hpc shows a job; undefined if there is none with this pid. */
+  describe(pid: number): Omit<HpcJob, 'thinks'> | undefined;
+  lock(pid: number, locked: boolean): void;
+  /** Settles when no adoption is under way, and begins no more. */
+  close(): Promise<void>;
+}
+
+/** The memory of one process. */
+interface Known {
+  readonly start: number;
+  adopting: Promise<JobId> | undefined;
+  failure: Obstacle | undefined;
+  failures: number;
+  restUntil: number;
+  look: Look | undefined;
+}
+
+/** A process with its descendants, at the time `at`. */
+interface Look {
+  readonly at: number;
+  readonly first: PlainProcess;
+  readonly memory: number;
+  readonly obstacles: readonly Obstacle[];
+}
+
+export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsOptions): Adoptions {
+  const known = new Map<number, Known>();
+  let computing: ReadonlyMap<number, Computing> = new Map();
+  let lookedAt = Number.NEGATIVE_INFINITY;
+  let isClosed = false;
+  const locks = openLocks(join(options.deputies, '..', 'locked'));
+  /** The last adoption. They take turns, because one process may be a descendant of another. */
+  let last: Promise<unknown> = Promise.resolve();
+
+  function knownOf({ pid, start }: Pick<PlainProcess, 'pid' | 'start'>): Known {
+    const old = known.get(pid);
+    if (old?.start === start) return old;
+    for (const [each, one] of known) if (statOf(each)?.start !== one.start) known.delete(each);
+    const fresh = { start, adopting: undefined, failure: undefined, failures: 0, restUntil: 0, look: undefined };
+    known.set(pid, fresh);
+    return fresh;
+  }
+
+  function obstaclesOf(tree: readonly PlainProcess[]): readonly Obstacle[] {
+    if (process.arch !== 'x64') return [{ code: 'machine', message: `programs are not adopted on ${process.arch}`, remedy: 'start it with mosrun' }];
+    const needed = roomFor(memoryOf(tree));
+    const message = `a copy of it needs ${Math.ceil(needed / 2 ** 20)} MiB for a moment, more than this node has free`;
+    return [...refusalsOf(tree, agentProcess()), ...(needed > options.free() ? [{ code: 'memory', message, remedy: 'start it with mosrun' }] : [])];
+  }
+
+  const isMeant = (process: PlainProcess): boolean => options.which === 'all' || originOf(process) === 'session';
+
+  /** Returns a look at a process that is at most `age` milliseconds old; undefined if the process has ended. */
+  function lookAt(pid: number, one: Known, age: number): Look | undefined {
+    if (one.look !== undefined && now() - one.look.at < age) return one.look;
+    const tree = readTree(pid);
+    const [first] = tree;
+    one.look = first && { first, memory: memoryOf(tree), obstacles: one.adopting === undefined ? obstaclesOf(tree) : [], at: now() };
+    return one.look;
+  }
+
+  const without = (pid: number): ReadonlyMap<number, Computing> => new Map([...computing].filter(([each]) => each !== pid));
+
+  function candidates(isBusy: boolean): readonly Job[] {
+    if (!isBusy) computing = new Map();
+    else if (now() - lookedAt >= lookEvery) {
+      const before = computing;
+      computing = new Map([...readCounters(before)].map(([pid, counters]) => [pid, computed(before.get(pid), counters, now() - lookedAt)]));
+      lookedAt = now();
+    }
+    const busy = [...computing].flatMap(([pid, counters]) => (counters.steady < steadyLeast ? [] : [{ pid, ...counters, one: knownOf({ pid, ...counters }) }]));
+    // A look reads dozens of files, so a round has only the most overdue one, and no second one at a job. An adoption looks again in any case.
+    const [due] = busy
+      .filter(({ one }) => one.look === undefined || !isInJob(one.look.first))
+      .sort((first, second) => (first.one.look?.at ?? -1) - (second.one.look?.at ?? -1));
+    if (due !== undefined && lookAt(due.pid, due.one, lookAge.balancer) === undefined) computing = without(due.pid);
+    return busy.flatMap(({ pid, start, cpu, used, one }) => {
+      const { look } = one;
+      if (look === undefined || !isMeant(look.first) || look.obstacles.length > 0) return [];
+      const { memory } = look;
+      if (one.adopting === undefined && now() < one.restUntil) return [];
+      // The first move stands twice, once for the adoption. So half of the processor time counts for whether it pays.
+      const past = { used: used / 2, since: Number.NEGATIVE_INFINITY, moves: 0, left: [], dirtyRate: 0, traffic: { node: self, ratio: 0 } };
+      const cantMove = one.adopting === undefined ? [] : ['it is being adopted'];
+      return [{ id: jobIdOf(self, { pid, start }), home: self, cpu, memory, ...past, locked: locks.has(pid), cantMove, allowed: undefined, recalled: false }];
+    });
+  }
+
+  async function adoptNow(pid: number, one: Known): Promise<JobId> {
+    if (isClosed) throw new FarmError('process.immovable', 'the agent ends', 'say it again in some seconds');
+    const began = now();
+    const [obstacle] = obstaclesOf(readTree(pid));
+    if (obstacle !== undefined) throw new FarmError('process.immovable', obstacle.message, obstacle.remedy);
+    const tree = checkTree(pid, one.start);
+    await checkUntouched(tree);
+    const wishes = { ...noWishes, locked: locks.has(pid) };
+    const caller = await callerOf(pid, true);
+    const described = specOf({ id: jobIdOf(self, caller), caller, streams: 'separate' }, { args: caller.args.slice(0, wordsMax) }, options.facts());
+    const spec = { ...described, environment: [], adopted: true };
+    // The job is entered before the process becomes the deputy, which no agent would take in otherwise.
+    const job = await adopt(spec, one.start, () => options.table.enter(spec, wishes, self), options).catch((error: unknown) => {
+      options.table.remove(spec.id);
+      throw error;
+    });
+    log('info', 'adoption.done', { job: spec.id, user: spec.uid, processes: tree.length, ms: Math.round(now() - began) });
+    options.hosting.take(job, undefined, { ...firstLuggage(wishes), used: tree[0].ticks * 10, cpu: Math.max(1, computing.get(pid)?.cpu ?? 0) });
+    computing = without(pid);
+    return spec.id;
+  }
+
+  function begin(pid: number): Promise<JobId> {
+    const stat = statOf(pid);
+    if (stat === undefined) return Promise.reject(new FarmError('process.unknown', `there is no process ${pid}`));
+    const one = knownOf(stat);
+    if (one.adopting !== undefined) return one.adopting;
+    one.failure = undefined;
+    one.adopting = last
+      .then(() => adoptNow(pid, one))
+      .catch((error: unknown) => {
+        const remedy = (error instanceof FarmError ? error.hint : undefined) ?? 'see journalctl -u farm-agent';
+        one.failure = { code: 'adoption', message: sentence(error), remedy };
+        one.restUntil = now() + Math.min(retryMax, retryFirst * 2 ** one.failures++);
+        log('info', 'adoption.failed', { pid, reason: one.failure.message });
+        throw error;
+      })
+      .finally(() => {
+        one.adopting = undefined;
+      });
+    last = one.adopting.catch(() => {}); // the caller gets the error
+    return one.adopting;
+  }
+
+  /** Returns the reasons for which the balancer leaves a process alone although it could move. */
+  function holdsOf(first: PlainProcess, one: Known): readonly string[] {
+    const { steady = 0, isBound = false } = computing.get(first.pid) ?? {};
+    const rest = one.restUntil - now();
+    if (!isMeant(first)) return ['a service has started it, and this node adopts the programs of people only (adopt: users)'];
+    if (one.adopting !== undefined) return ['it is being adopted'];
+    if (rest > 0) return [`its adoption has failed; tried again in ${Math.ceil(rest / 1000)} s`];
+    if (isBound) return ['it reads and writes so much that it would be slower elsewhere'];
+    return steady < steadyLeast ? [`it has not been computing for ${steadyLeast / 1000} s; looked at every ${lookEvery / 1000} s`] : [];
+  }
+
+  return {
+    candidates,
+    adopt: begin,
+    describe(pid) {
+      const stat = statOf(pid);
+      // A mosrun becomes a job in a moment.
+      if (stat === undefined || mosrunNames.includes(textNow(`/proc/${pid}/comm`).trim())) return undefined;
+      const one = knownOf(stat);
+      const look = lookAt(pid, one, lookAge.hpc);
+      if (look === undefined) return undefined;
+      const { first, memory, obstacles: seen } = look;
+      const obstacles = seen.length === 0 && one.failure !== undefined ? [one.failure] : seen;
+      return {
+        ...{ pid, uid: uidOf(first), command: first.name.replace(/[^\x20-\x7e]/g, '?'), node: self, atHome: true, moves: 0, goingTo: undefined, saved: [] },
+        ...{ locked: locks.has(pid), cpu: computing.get(pid)?.cpu ?? 0, memory, used: stat.ticks * 10, obstacles, isPlain: true },
+        holds: seen.length > 0 ? [] : holdsOf(first, one),
+        asked: one.adopting !== undefined ? 'moving' : one.failure === undefined ? '' : `failed: ${one.failure.message}`,
+      };
+    },
+    lock: locks.set,
+    async close() {
+      isClosed = true;
+      await last;
+    },
+  };
+}

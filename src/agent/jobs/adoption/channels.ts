@@ -1,0 +1,125 @@
+// Decides which descriptors of an adopted program stay at home with its deputy, because other programs have a part in them. Pure. docs/adoption.md
+import { FarmError } from '../../../base/errors.ts';
+import type { Descriptor } from './plain-process.ts';
+import { isTerminal } from './refusals.ts';
+
+/** A descriptor of the program or of one of its descendants, with what only the kernel can tell about it. */
+export interface Surveyed extends Descriptor {
+  readonly type: 'file' | 'pipe' | 'fifo' | 'other';
+  /** criu's name for a terminal, by its device and its file system. */
+  readonly device: string;
+  /** Equal for descriptors of the tree that have one position in a file: open(2), "open file description". */
+  readonly description: string;
+  /** Descriptors of other processes for the same file or pipe. `isShared`: with the same description. */
+  readonly others: readonly (Descriptor & { readonly isShared: boolean })[];
+}
+
+/**
+ * `w`: the deputy writes what the program writes. `r`: the deputy reads while the program waits to read. `a`: the deputy reads ahead, because nobody else reads
+ * there. `p`: the program keeps the file itself, and the deputy sets the position for the parent, who goes on behind it.
+ */
+type ChannelKind = 'w' | 'r' | 'a' | 'p';
+
+export interface Channel {
+  readonly kind: ChannelKind;
+  /** The descriptor that the deputy keeps. */
+  readonly fd: number;
+  readonly isTerminal: boolean;
+  /** Name under which criu leaves the file out of its images, if it has to be told; `inherited`: name under which it takes another one in its place. */
+  readonly external: string | undefined;
+  readonly inherited: string;
+}
+
+export const channelWord = ({ kind, fd, isTerminal: terminal }: Channel): string => `${kind}${fd}${terminal ? 't' : ''}`;
+
+const [readOnly, writeOnly, appends] = [0, 1, 0o2000];
+const accessOf = ({ flags }: Descriptor): number => flags & 3;
+
+/**
+ * Returns the channels of the program `pid`. `waiting`: its ancestors that do nothing until it ends. Throws `FarmError` `process.immovable` for a descriptor
+ * that a deputy cannot stand in for.
+ */
+export function channelsOf(pid: number, descriptors: readonly Surveyed[], waiting: ReadonlySet<number>): readonly Channel[] {
+  const byFile = new Map<string, Surveyed[]>();
+  for (const each of descriptors)
+    byFile.set(`${each.mount} ${each.inode} ${each.link}`, [...(byFile.get(`${each.mount} ${each.inode} ${each.link}`) ?? []), each]);
+  return [...byFile.values()].flatMap((same) => {
+    const [one] = same;
+    if (one === undefined) return [];
+    const keptOf = (some: readonly Surveyed[]): number => {
+      const fds = some.filter((each) => each.pid === pid).map(({ fd }) => fd);
+      if (fds.length === 0) throw refusal(`only a child of it has ${one.link}, which other programs have too`);
+      return fds.includes(2) ? 2 : Math.min(...fds); // the deputy keeps descriptor 2 anyway
+    };
+    if (isTerminal(one)) return ofTerminal(one, same, keptOf);
+    if (one.type === 'pipe') return ofPipe(one, same, keptOf);
+    if (one.type === 'file') return ofFile(one, same, keptOf, waiting);
+    if (same.some(isLocked)) throw refusal(`it holds a lock on ${one.link}, which is no regular file`);
+    if (one.type === 'fifo') throw refusal(`it has the named pipe ${one.link} open`);
+    if (one.link.startsWith('anon_inode:') && same.some(isShared)) throw refusal(`it shares ${one.link} with another program`);
+    return [];
+  });
+}
+
+type Kept = (some: readonly Surveyed[]) => number;
+
+function ofTerminal({ device }: Surveyed, same: readonly Surveyed[], keptOf: Kept): readonly Channel[] {
+  const sides = [
+    { kind: 'r', some: same.filter((each) => accessOf(each) !== writeOnly) },
+    { kind: 'w', some: same.filter((each) => accessOf(each) !== readOnly) },
+  ] as const;
+  return sides.flatMap(({ kind, some }) => (some.length === 0 ? [] : [{ kind, fd: keptOf(some), isTerminal: true, external: device, inherited: device }]));
+}
+
+function ofPipe(one: Surveyed, same: readonly Surveyed[], keptOf: Kept): readonly Channel[] {
+  const { link, others } = one;
+  if (others.length === 0) return []; // both ends move, or the other end is closed
+  if (accessOf(one) > writeOnly || same.some((each) => accessOf(each) !== accessOf(one))) throw refusal(`it reads and writes ${link}, as other programs do`);
+  const hasOtherReaders = others.some((other) => accessOf(other) !== writeOnly);
+  const kind = accessOf(one) === writeOnly ? 'w' : hasOtherReaders ? 'r' : 'a';
+  return [{ kind, fd: keptOf(same), isTerminal: false, external: undefined, inherited: link }];
+}
+
+function ofFile(one: Surveyed, same: readonly Surveyed[], keptOf: Kept, waiting: ReadonlySet<number>): readonly Channel[] {
+  const { link, mount, inode } = one;
+  const isRemoved = link.endsWith(' (deleted)') || /\/\.nfs[0-9a-f]{16,}$/.test(link);
+  const isAppended = (each: Surveyed): boolean => (each.flags & appends) !== 0 && accessOf(each) !== readOnly;
+  // Two nodes that append to one file overwrite each other's lines: open(2), O_APPEND on NFS.
+  const needsDeputy = (each: Surveyed): boolean =>
+    (isAppended(each) && (each.fd <= 2 || each.others.length > 0)) || each.others.some((other) => isRemoved || (other.isShared && !waiting.has(other.pid)));
+  // The lock would stay with the deputy or the neighbour when the program lets it go.
+  if (same.some(isLocked) && same.some((each) => needsDeputy(each) || isShared(each) || each.fd === 2))
+    throw refusal(`it holds a lock on ${link} together with other programs`, 'start it with mosrun, or with flock --close');
+  const descriptions = [...new Set(same.map(({ description }) => description))].map((name) => same.filter(({ description }) => description === name));
+  if (!same.some(needsDeputy))
+    return descriptions
+      .filter((some) => some.some(isShared))
+      .map((some) => ({ kind: 'p', fd: keptOf(some), isTerminal: false, external: undefined, inherited: '' }));
+  // Programs expect that a standard stream may be a pipe. In another file they may seek.
+  if (!same.some((each) => each.fd <= 2 || isAppended(each))) throw refusal(`it shares its position in ${link} with other programs`);
+  const kinds = new Set(same.map(directionOf));
+  const [kind] = kinds;
+  if (kind === undefined || kinds.size > 1 || (descriptions.length > 1 && !same.every(isAppended)))
+    throw refusal(`it uses ${link} in several ways, together with other programs`);
+  const external = `file[${mount.toString(16)}:${BigInt(inode).toString(16)}]`;
+  // criu takes the name for a path, and drops the slash with which a path begins. Only under that name does it take a pipe for a file.
+  return [{ kind, fd: keptOf(same), isTerminal: false, external, inherited: external.slice(1) }];
+}
+
+/** A file that is open for reading and writing is taken for what its number says: GNU parallel gives such files as output. */
+function directionOf(descriptor: Descriptor): 'r' | 'w' | undefined {
+  if (accessOf(descriptor) <= writeOnly) return accessOf(descriptor) === readOnly ? 'r' : 'w';
+  return (['r', 'w', 'w'] as const)[descriptor.fd];
+}
+
+function isShared({ others }: Surveyed): boolean {
+  return others.some((other) => other.isShared);
+}
+
+function isLocked({ locks }: Surveyed): boolean {
+  return locks.length > 0;
+}
+
+function refusal(message: string, remedy = 'start it with mosrun, or let it run here'): FarmError {
+  return new FarmError('process.immovable', message, remedy);
+}

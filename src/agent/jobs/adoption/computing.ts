@@ -1,0 +1,71 @@
+// Finds the plain processes that have been computing for some seconds: only for those can a move pay. proc_pid_stat(5), proc_pid_io(5), sched-stats.rst.
+import { systemCode } from '../../../base/errors.ts';
+import { parseProcessStat, textNow } from '../criu/processes.ts';
+import { numbersIn } from './plain-process.ts';
+
+/** The counters of a process at one moment. Times are in milliseconds. */
+export interface Counters {
+  readonly start: number;
+  /** Processor time of all its threads. */
+  readonly used: number;
+  /** Time in which its first thread had or wanted a processor. */
+  readonly wanted: number;
+  /** Bytes that it has read and written, and its calls for that. */
+  readonly bytes: number;
+  readonly calls: number;
+}
+
+export interface Computing extends Counters {
+  /** Processors that the process wants. */
+  readonly cpu: number;
+  /** Milliseconds for which it has computed without a pause, and with little input and output. */
+  readonly steady: number;
+  /** True if it reads and writes so much that it would be slower away from its files and neighbours. */
+  readonly isBound: boolean;
+}
+
+/** Milliseconds of a clock tick in /proc (USER_HZ). */
+const tick = 10;
+/** Part of a processor that a process has to want. */
+const busyLeast = 0.5;
+/** Most input and output for each second of processor time. The way through the deputy costs a tenth of that second. */
+const boundFrom = { bytes: 2_000_000, calls: 2000 };
+
+/** Returns the counters of all processes that have used the processor since `before`; the others keep theirs. */
+export function readCounters(before: ReadonlyMap<number, Counters>): ReadonlyMap<number, Counters> {
+  const all = new Map<number, Counters>();
+  for (const pid of numbersIn('/proc')) {
+    const text = textNow(`/proc/${pid}/stat`);
+    if (text === '') continue;
+    const { start, ticks } = parseProcessStat(text);
+    const old = before.get(pid);
+    all.set(pid, old?.start === start && old.used === ticks * tick ? old : { start, used: ticks * tick, ...moreOf(pid, ticks) });
+  }
+  return all;
+}
+
+function moreOf(pid: number, ticks: number): Omit<Counters, 'start' | 'used'> {
+  if (ticks === 0) return { wanted: 0, bytes: 0, calls: 0 };
+  const [ran = 0, waited = 0] = textNow(`/proc/${pid}/schedstat`).split(' ').map(Number);
+  const [read = 0, written = 0, reads = 0, writes = 0] = (inputAndOutput(pid).match(/\d+/g) ?? []).map(Number);
+  return { wanted: (ran + waited) / 1e6, bytes: read + written, calls: reads + writes };
+}
+
+/** Returns an empty text for a process that a security module hides even from root: one such process must not keep all others here. */
+function inputAndOutput(pid: number): string {
+  try {
+    return textNow(`/proc/${pid}/io`);
+  } catch (error) {
+    if (systemCode(error) === 'EACCES') return '';
+    throw error;
+  }
+}
+
+/** Returns what a process has done in the last `elapsed` milliseconds. Pure. */
+export function computed(before: Computing | undefined, now: Counters, elapsed: number): Computing {
+  if (before?.start !== now.start || elapsed <= 0) return { ...now, cpu: 0, steady: 0, isBound: false };
+  const used = now.used - before.used;
+  const cpu = Math.max(used / elapsed, Math.min(1, (now.wanted - before.wanted) / elapsed));
+  const isBound = (['bytes', 'calls'] as const).some((name) => now[name] - before[name] > (boundFrom[name] * Math.max(used, tick)) / 1000);
+  return { ...now, cpu, isBound, steady: cpu >= busyLeast && !isBound ? before.steady + elapsed : 0 };
+}

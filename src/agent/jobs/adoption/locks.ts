@@ -1,0 +1,33 @@
+// Keeps the plain processes that their users have locked, as empty files on a tmpfs, so that the next agent knows them too.
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { FarmError } from '../../../base/errors.ts';
+import { statOf } from '../criu/processes.ts';
+import { treeOf } from './plain-process.ts';
+
+export interface Locks {
+  /** Returns true if the process is locked, or an ancestor, as in openMosix, or a descendant, which would have to go with it. */
+  has(pid: number): boolean;
+  /** Throws `FarmError` `process.unknown`. */
+  set(pid: number, locked: boolean): void;
+}
+
+export function openLocks(directory: string): Locks {
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  const nameOf = (pid: number): string => `${pid}-${statOf(pid)?.start}`;
+  const ancestorsOf = (pid: number): readonly number[] => {
+    const parent = statOf(pid)?.parent ?? 0;
+    return parent > 1 ? [parent, ...ancestorsOf(parent)] : [];
+  };
+  return {
+    has(pid) {
+      const names = readdirSync(directory);
+      return names.length > 0 && [...ancestorsOf(pid), ...treeOf(pid)].some((each) => names.includes(nameOf(each)));
+    },
+    set(pid, locked) {
+      if (!existsSync(`/proc/${pid}`)) throw new FarmError('process.unknown', `there is no process ${pid}`);
+      for (const name of readdirSync(directory)) if (name === nameOf(pid) || name !== nameOf(Number.parseInt(name, 10))) rmSync(join(directory, name));
+      if (locked) writeFileSync(join(directory, nameOf(pid)), '');
+    },
+  };
+}

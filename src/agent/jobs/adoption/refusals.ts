@@ -1,0 +1,107 @@
+// Finds the reasons for which a plain process is not adopted. Pure. docs/adoption.md
+
+import type { Obstacle } from '../../../cluster/messages/jobs.ts';
+import { isBoundAtHome } from '../criu/file-locks.ts';
+import { obstaclesOf } from '../criu/obstacles.ts';
+import { parseMemory } from '../criu/processes.ts';
+import { readLimits } from '../home/caller.ts';
+import type { Descriptor, PlainProcess } from './plain-process.ts';
+
+/** Services whose processes are a person's: those that take logins. */
+const logins = /\/(?:(?:serial-|console-|container-)?getty|sshd?|dropbear|lightdm|[gsx]dm3?|sddm|lxdm|greetd|xrdp(?:-sesman)?)(?:@[^/]*)?\.service$/;
+/** Places of a desktop's own programs below the service manager of a user: systemd.special(7). */
+const desktop = /\/user@\d+\.service\/(?:init\.scope|session\.slice|background\.slice)/;
+/** Processes that farm or a queue has placed. */
+const placed = /\/(?:farm-jobs|farm-agent\.service|farm-adopted-[\d-]+|[^/]*slurm[^/]*)(?:\/|$)/;
+
+/**
+ * `session`: a program that a person has started. `service`: a program that a service has started, as cron does. `system`: a daemon, a part of a desktop, or a
+ * process that somebody else looks after.
+ */
+export type Origin = 'session' | 'service' | 'system';
+
+export function originOf({ cgroup, hasLogin, parent, pid }: Pick<PlainProcess, 'cgroup' | 'hasLogin' | 'parent' | 'pid'>): Origin {
+  if (pid <= 2 || parent === 2 || placed.test(cgroup) || desktop.test(cgroup)) return 'system';
+  if (cgroup.startsWith('/user.slice/') || logins.test(cgroup)) return 'session';
+  if (hasLogin && !cgroup.startsWith('/system.slice/')) return 'session';
+  return parent === 1 ? 'system' : 'service';
+}
+
+export const isInJob = ({ cgroup }: Pick<PlainProcess, 'cgroup'>): boolean => cgroup.includes('/farm-jobs/');
+
+export const isTerminal = ({ link }: Descriptor): boolean => /^\/dev\/(?:pts\/\d+|tty[A-Za-z]*\d+|console|hvc\d+)$/.test(link);
+
+/** Least limits under which the deputy runs, in the units of prlimit(1). */
+const deputyNeeds: Readonly<Record<string, number>> = { as: 64 * 2 ** 20, data: 32 * 2 ** 20, stack: 2 ** 19, nofile: 32 };
+
+const underMosrun = 'start it with mosrun, or let it run here';
+
+/** Returns the reasons that need no waiting to be seen. `tree`: the process and its descendants. `agent`: the agent's own process. */
+export function refusalsOf(tree: readonly PlainProcess[], agent: PlainProcess): readonly Obstacle[] {
+  const [first] = tree;
+  if (first === undefined) return [{ code: 'ended', message: 'it has ended', remedy: 'mps ax lists the processes' }];
+  if (originOf(first) === 'system')
+    return [{ code: 'daemon', message: `${who(first)} is a daemon, a part of a desktop, or in a queue's care`, remedy: 'such programs stay where they are' }];
+  const found = tree.flatMap((process) => [...ofProcess(process, first, agent), ...process.descriptors.flatMap((each) => ofDescriptor(process, each))]);
+  const terminals = new Set(tree.flatMap(({ descriptors }) => descriptors.filter(isTerminal).map(({ link }) => link)));
+  if (terminals.size > 1) found.push({ code: 'terminals', message: `it uses several terminals: ${[...terminals].join(', ')}`, remedy: underMosrun });
+  return [...new Map([...found, ...ofEveryJob(tree, [])].map((each) => [each.message, each])).values()];
+}
+
+/** Returns the reasons that hold for jobs too. `maps`: files that the first process has in its memory. */
+function ofEveryJob(tree: readonly PlainProcess[], maps: readonly string[]): readonly Obstacle[] {
+  const processes = tree.map(({ pid, name, policy, status, descriptors }) => ({
+    ...{ pid, name, policy, maps, locked: 0, lockLimit: undefined, tracer: Number(status.get('TracerPid') ?? 0), namespaces: [] },
+    files: descriptors.filter((each) => !isTerminal(each) && each.fd > 2).map(({ link }) => ({ path: link })),
+  }));
+  return obstaclesOf({ processes, sockets: new Map(), namespaces: [] });
+}
+
+function ofProcess(process: PlainProcess, first: PlainProcess, agent: PlainProcess): readonly Obstacle[] {
+  const { status, state, walls, group, cgroup, session, pid, foreground } = process;
+  const found: Obstacle[] = [];
+  const refuse = (code: string, what: string, remedy = underMosrun) => found.push({ code, message: `${who(process)} ${what}`, remedy });
+  const isMixed = (name: string): boolean => new Set(status.get(name)?.split(/\s+/)).size > 1;
+  const isWalled = (name: string): boolean => Number(status.get(name) ?? 0) > Number(agent.status.get(name) ?? 0);
+  if (state === 'T') refuse('stopped', 'is stopped', `let it go on: bg, or kill -CONT ${pid}`);
+  if (isMixed('Uid') || isMixed('Gid') || status.get('Uid') !== first.status.get('Uid')) refuse('rights', 'runs with the rights of another user');
+  if (walls.some((wall, index) => wall !== agent.walls[index]) || isWalled('Seccomp') || isWalled('NoNewPrivs'))
+    refuse('sandbox', 'runs in a container or a sandbox', 'start it outside of that');
+  if ((pid === session && foreground > 0) || group !== first.group || cgroup !== first.cgroup)
+    refuse('shell', 'has a terminal or jobs of its own to look after', 'name the program that computes, not the shell that has started it');
+  const tight = readLimits(process.limits).find(({ resource, soft }) => soft !== undefined && soft < (deputyNeeds[resource] ?? 0));
+  if (tight !== undefined && process === first) refuse('limit', `has a limit (${tight.resource}) under which its deputy could not run`, 'raise it: prlimit(1)');
+  return found;
+}
+
+function ofDescriptor(process: PlainProcess, descriptor: Descriptor): readonly Obstacle[] {
+  const { link, locks, fd } = descriptor;
+  const refuse = (code: string, what: string): readonly Obstacle[] => [{ code, message: `${who(process)} ${what}`, remedy: underMosrun }];
+  if (link.startsWith('socket:')) return refuse('socket', 'has a socket');
+  if (locks.some((lock) => isBoundAtHome(lock, link))) return refuse('lock', `holds a lock on ${link}, which cannot be handed over to another node`);
+  if (/^anon_inode:\[?(?:inotify|fanotify|pidfd)|^pidfd:/.test(link)) return refuse('watcher', 'watches files or processes of this node');
+  if (isTerminal(descriptor) || /^\/dev\/(?:null|zero|full|random|urandom)$/.test(link)) return [];
+  // The other devices of higher descriptors are named by `ofEveryJob`.
+  if (/^\/(?:dev\/(?:shm|mqueue|tty$|ptmx|pts)|proc\/|sys\/|hpc\/)/.test(link) || (fd <= 2 && link.startsWith('/dev/')))
+    return refuse('local-file', `has ${link} open, which only this node has`);
+  return [];
+}
+
+/** Returns the reasons in a process' memory. `maps`, `words`: the texts of proc_pid_maps(5), and of its arguments, variables and directory. */
+export function memoryRefusals(process: PlainProcess, maps: string, words: string): readonly Obstacle[] {
+  const mapped = [...maps.matchAll(/^\S+ (\S+) \S+ \S+ \d+ +(\/.*)$/gm)].map(([, rights = '', path = '']) => ({ rights, path }));
+  const shared = mapped.find(({ rights, path }) => rights.endsWith('s') && (rights[1] === 'w' || /^\/(?:dev\/|memfd:|SYSV)/.test(path)));
+  const refuse = (code: string, what: string): readonly Obstacle[] => [{ code, message: `${who(process)} ${what}`, remedy: underMosrun }];
+  if (shared !== undefined) return refuse('shared-memory', `may share memory with other programs (${shared.path})`);
+  if (words.includes('/dev/shm')) return refuse('local-file', 'was told of /dev/shm, of which a job has its own');
+  return ofEveryJob([{ ...process, descriptors: [] }], [...new Set(mapped.map(({ path }) => path))]);
+}
+
+/** Bytes that an adoption copies. */
+export function memoryOf(tree: readonly PlainProcess[]): number {
+  return tree.reduce((sum, { status }) => sum + parseMemory([...status].map(([name, value]) => `${name}: ${value}`).join('\n')), 0);
+}
+
+function who({ name, pid }: PlainProcess): string {
+  return `${name} (${pid})`;
+}

@@ -1,0 +1,60 @@
+// Reads which file locks a process holds, and sorts them by the way in which they get to another node. proc_pid_fdinfo(5)
+
+import { readFileSync } from 'node:fs';
+import { readFile, stat } from 'node:fs/promises';
+import { unlessGone } from '../../../base/errors.ts';
+import { parseMounts } from '../../mfs/shown-mounts.ts';
+import { rootAddressIn } from '../locks/private-network.ts';
+
+export interface FileLock {
+  /** FLOCK, POSIX, OFDLCK or LEASE. */
+  readonly call: string;
+  readonly exclusive: boolean;
+  /** The file's inode number. */
+  readonly file: bigint;
+  readonly start: bigint;
+}
+
+/** A lock, with the descriptor that has it. `root`: the address of the root, if the job's home keeps the lock. */
+export interface HeldLock extends FileLock {
+  readonly pid: number;
+  readonly fd: number;
+  readonly path: string;
+  readonly root: string | undefined;
+  /** The lock cannot be handed over without a moment in which another program could take it. */
+  readonly isBound: boolean;
+}
+
+export function parseLocks(fdinfo: string): readonly FileLock[] {
+  const lines = [...fdinfo.matchAll(/^lock:\s+\d+: (\w+) +\w+ +(\w+) +\S+ \w+:\w+:(\d+) (\d+) /gm)];
+  return lines.map(([, call = '', kind, file = '0', start = '0']) => ({ call, exclusive: kind === 'WRITE', file: BigInt(file), start: BigInt(start) }));
+}
+
+/** Returns true for a lock that a process cannot hand over if it has taken it at home. Away from home, a job has the /usr and the /mfs of its node. */
+export function isBoundAtHome({ call, exclusive }: FileLock, path: string): boolean {
+  return call === 'LEASE' || (exclusive && call !== 'FLOCK') || /^\/(?:usr|mfs)\//.test(path);
+}
+
+/** Returns the locks of a process that programs of its home have to see. `files`: the descriptors of the process. */
+export async function locksOfProcess(pid: number, files: readonly Pick<HeldLock, 'fd' | 'path'>[], isAtHome: boolean): Promise<readonly HeldLock[]> {
+  const found = files.flatMap(({ fd, path }) => {
+    const fdinfo = path.startsWith('/') && !path.startsWith('/dev/') ? (unlessGone(() => readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'latin1')) ?? '') : '';
+    return parseLocks(fdinfo).map((lock) => ({ ...lock, pid, fd, path, mount: Number(/^mnt_id:\s+(\d+)/m.exec(fdinfo)?.[1]) }));
+  });
+  if (found.length === 0) return [];
+  const mounts = parseMounts(readFileSync(`/proc/${pid}/mountinfo`, 'latin1'));
+  const maps = await readFile(`/proc/${pid}/maps`, 'utf8');
+  const locks: HeldLock[] = [];
+  for (const { mount, ...lock } of found) {
+    const { call, exclusive, fd, path } = lock;
+    const root = rootAddressIn(mounts.find(({ id }) => id === mount)?.options ?? '');
+    if (root === undefined && !isAtHome) continue;
+    // criu closes a file that it has mapped, which frees the process' locks of fcntl(2) on it.
+    const isDropped = call === 'POSIX' && maps.includes(` ${path}\n`);
+    // NFS locks only regular files at its server, and there flock(2) and fcntl(2) keep each other out.
+    const isMixed = exclusive && found.some((other) => other.path === path && other.call !== call);
+    const staysHome = root === undefined && (isBoundAtHome(lock, path) || isMixed || !(await stat(`/proc/${pid}/fd/${fd}`)).isFile());
+    locks.push({ ...lock, root, isBound: isDropped || staysHome });
+  }
+  return locks;
+}

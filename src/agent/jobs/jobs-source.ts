@@ -1,0 +1,64 @@
+// Answers what /hpc shows of jobs, guests and plain processes, and passes on what is written there.
+
+import { FarmError } from '../../base/errors.ts';
+import type { JobId } from '../../cluster/job-id.ts';
+import type { HpcGuest } from '../hpc/job-files.ts';
+import type { MigrationSource } from '../hpc-source.ts';
+import type { Adoptions } from './adoption/adoptions.ts';
+import type { Balancer } from './balancing/balancing.ts';
+import type { Following } from './home/following.ts';
+import type { HomeTable } from './home/home-table.ts';
+import { placeOf } from './home/requests.ts';
+import type { Hosting } from './job/hosting.ts';
+import { commandOf, hpcJob } from './job-listing.ts';
+
+export interface Parts {
+  readonly table: HomeTable;
+  readonly following: Following;
+  readonly hosting: Hosting;
+  readonly balancer: Balancer;
+  readonly adoptions: Adoptions | undefined;
+}
+
+export function sourceOf(self: number, { table, following, hosting, balancer, adoptions }: Parts): MigrationSource {
+  const idOf = (pid: number): JobId | undefined => [...table.jobs.values()].find(({ spec }) => spec.deputy === pid)?.spec.id;
+  const plainOnes = (pid: number): Adoptions => {
+    if (adoptions?.describe(pid) === undefined) throw new FarmError('job.unknown', `job ${pid} has ended`);
+    return adoptions;
+  };
+  return {
+    bring: following.bring,
+    abroad: () => following.abroad().length,
+    jobs: () => [...table.jobs.values()].map((job) => hpcJob(job, self, following)),
+    guests: () =>
+      hosting.guests().map(({ job, memory, usedBefore, usedHere, moves: moved }): HpcGuest => {
+        const { home, deputy, uid, gid, args } = job.spec;
+        return { pid: job.pid, home, deputy, uid, gid, command: commandOf(args), memory, used: usedBefore + usedHere, moves: moved };
+      }),
+    plain(pid) {
+      const process = adoptions?.describe(pid);
+      return process && { ...process, thinks: balancer.thinks() };
+    },
+    send(pid, place) {
+      const [id, to] = [idOf(pid), placeOf(place, self)];
+      if (id !== undefined) following.request(id, to);
+      else if (to !== self)
+        plainOnes(pid)
+          .adopt(pid)
+          .then(
+            (made) => table.jobs.has(made) && following.request(made, to),
+            () => {}, // the file `goto` of the process has the reason
+          );
+    },
+    lock(pid, locked) {
+      const id = idOf(pid);
+      if (id === undefined) plainOnes(pid).lock(pid, locked);
+      else following.lock(id, locked);
+    },
+    sendGuest(pid, place) {
+      const guest = [...hosting.jobs.values()].find(({ job }) => job.pid === pid);
+      if (guest === undefined) throw new FarmError('job.unknown', `guest ${pid} has gone`);
+      balancer.send(guest, placeOf(place, guest.job.spec.home));
+    },
+  };
+}

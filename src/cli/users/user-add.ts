@@ -1,0 +1,107 @@
+// farm user add and import: make users of one person, or of the people of a list.
+import { readFileSync } from 'node:fs';
+import { basename } from 'node:path';
+import { Command, Option } from 'commander';
+import { listText } from '../../farm/import/list-text.ts';
+import { addUsers } from '../../farm/users/add-users.ts';
+import { type PeopleFormat, peopleFormats, readPeople } from '../../farm/users/lists.ts';
+import type { NamedText } from '../../farm/users/passwd-list.ts';
+import type { Person } from '../../farm/users/person.ts';
+import { dryRunOption, printDifference } from '../dry-run.ts';
+import { farmDirectory } from '../options.ts';
+import { warnOfFaults } from '../overlay-faults.ts';
+import { choosePassword, type PasswordOptions, withPasswordOptions } from './password-choice.ts';
+import { jsonOption, printJson, printSlips, tell, tellNextSteps, userJson, userLines, usersNamed } from './told-users.ts';
+
+interface CommonOptions extends PasswordOptions {
+  readonly groups?: readonly string[];
+  readonly json?: boolean;
+}
+
+interface AddOptions extends CommonOptions {
+  readonly fullName?: string;
+  readonly uid?: string;
+}
+
+interface ImportOptions extends CommonOptions {
+  readonly format?: PeopleFormat;
+  readonly shadow?: string;
+}
+
+const groupsOption = (): Option =>
+  new Option('--groups <names>', 'further groups, of farm.yaml or of the image: video,audio').argParser((text, earlier: readonly string[] = []) => [
+    ...earlier,
+    ...text.split(','),
+  ]);
+
+export function userAdd(): Command {
+  const command = new Command('add')
+    .description('add a user, and ask for the password')
+    .argument('<login>', 'small letters, digits, dots, - and _')
+    .option('--full-name <name>', "the person's name")
+    .option('--uid <number>', "the user's number (default: the next above all that are in use)")
+    .addOption(groupsOption());
+  return withPasswordOptions(command)
+    .option(...dryRunOption)
+    .option(...jsonOption)
+    .action(async (login: string, options: AddOptions) => {
+      const { fullName, uid, groups } = options;
+      await add(farmDirectory(command), [{ login, fullName, uid, groups }], options);
+    });
+}
+
+export function userImport(): Command {
+  return new Command('import')
+    .description('add the people of a class list (CSV), a passwd file or LDIF, and print slips with new passwords')
+    .argument('<file>', '- for standard input')
+    .addOption(new Option('--format <format>', 'format of the file (default: recognised by its contents)').choices(peopleFormats))
+    .option('--shadow <file>', 'the shadow file of a passwd file: people keep their passwords')
+    .addOption(groupsOption())
+    .option('--no-password', 'make no passwords for those who come without one')
+    .option(...dryRunOption)
+    .option(...jsonOption)
+    .action(async (file: string, options: ImportOptions, command: Command) => {
+      const { format, shadow, groups = [] } = options;
+      const directory = farmDirectory(command);
+      const { people, notes } = readPeople(namedText(file), format, shadow === undefined ? undefined : namedText(shadow));
+      const grouped = people.map((person) => ({ ...person, groups: [...(person.groups ?? []), ...groups] }));
+      await add(directory, grouped, { ...options, makePassword: true }, notes);
+    });
+}
+
+function namedText(file: string): NamedText {
+  const source = file === '-' ? 'standard input' : basename(file);
+  return { source, text: listText(readFileSync(file === '-' ? 0 : file), source) };
+}
+
+async function add(directory: string, people: readonly Person[], options: CommonOptions, listNotes: readonly string[] = []): Promise<void> {
+  const { dryRun = false, json = false } = options;
+  const passwords = new Map<Person, string>();
+  const secretOf = async (person: Person) => {
+    const { secret, made } = await choosePassword(person.login ?? '', options);
+    if (made !== undefined) passwords.set(person, made);
+    return secret;
+  };
+  const edited = await addUsers(directory, people, secretOf, dryRun);
+  const { farm, added, known } = edited;
+  const made = new Map<string, string>();
+  for (const { person, entry } of added) {
+    const password = passwords.get(person);
+    if (password !== undefined) made.set(entry.name, password);
+  }
+  const users = usersNamed(
+    farm,
+    added.map(({ entry }) => entry.name),
+  );
+  const notes = [...listNotes, ...edited.notes];
+  if (json) printJson({ added: users.map((user) => userJson(user, made.get(user.name))), known, notes });
+  else {
+    for (const note of notes) tell(note);
+    if (known.length > 0) tell(`users already, and unchanged: ${known.join(', ')}`);
+    if (dryRun) return printDifference(edited);
+    (made.size > 0 ? process.stderr : process.stdout).write(userLines(users));
+    printSlips(farm, made);
+    tellNextSteps(farm, users);
+  }
+  if (!dryRun) warnOfFaults(directory, edited);
+}

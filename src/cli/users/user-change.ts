@@ -1,0 +1,103 @@
+// farm user list, passwd and remove: show and change the users that a farm has.
+import { Command } from 'commander';
+import { FarmError } from '../../base/errors.ts';
+import type { UserAccount } from '../../farm/config/accounts.ts';
+import { loadFarm } from '../../farm/config/config.ts';
+import { withAccounts } from '../../farm/config/server-account-files.ts';
+import { editConfig } from '../../farm/edit/edit-config.ts';
+import { removeUsers, setPasswords } from '../../farm/edit/users-text.ts';
+import { hashOf } from '../../farm/users/add-users.ts';
+import { sharedHomes } from '../../farm/users/homes.ts';
+import { dryRunOption, printDifference } from '../dry-run.ts';
+import { farmDirectory } from '../options.ts';
+import { printable, table } from '../text.ts';
+import { choosePassword, type PasswordOptions, withPasswordOptions } from './password-choice.ts';
+import { jsonOption, printJson, printSlips, tell, userJson, usersNamed } from './told-users.ts';
+
+interface ChangeOptions {
+  readonly dryRun?: boolean;
+  readonly json?: boolean;
+}
+
+export function userList(): Command {
+  return new Command('list')
+    .description('list the users that nodes have')
+    .option(...jsonOption)
+    .action(({ json }: ChangeOptions, command: Command) => {
+      const written = loadFarm(farmDirectory(command));
+      const own = new Set(written.users.map(({ name }) => name));
+      const from = (name: string): string => (own.has(name) ? 'farm.yaml' : 'server');
+      const { users } = withAccounts(written);
+      if (json === true) return printJson(users.map((user) => ({ ...userJson(user), from: from(user.name) })));
+      if (users.length === 0) return tell('no users yet: farm user add LOGIN, or farm user import FILE');
+      const rows = users.map(({ name, uid, password, locked, home, groups, fullName = '' }) =>
+        [name, String(uid), locked === true ? 'locked' : password === undefined ? 'no' : 'yes', home, groups.join(',') || '-', from(name), fullName].map(
+          printable,
+        ),
+      );
+      process.stdout.write(table([['LOGIN', 'UID', 'PASSWORD', 'HOME', 'GROUPS', 'FROM', 'NAME'], ...rows]));
+    });
+}
+
+export function userPasswd(): Command {
+  return withPasswordOptions(new Command('passwd').description('give users a new password').argument('<logins...>'))
+    .option(...dryRunOption)
+    .option(...jsonOption)
+    .action(async (given: readonly string[], options: ChangeOptions & PasswordOptions, command: Command) => {
+      const logins = [...new Set(given)];
+      if (logins.length > 1 && options.password && options.makePassword !== true) {
+        throw new FarmError('usage', 'a typed password is for one user', 'name one, or say --make-password for a slip each');
+      }
+      const directory = farmDirectory(command);
+      const { hashes, made } = await newPasswords(directory, logins, options);
+      const edited = await editConfig(directory, (text) => setPasswords(text, hashes), options.dryRun);
+      for (const user of usersNamed(edited.farm, logins)) tellIfClosed(user);
+      if (options.json === true) printJson(usersNamed(edited.farm, logins).map((user) => userJson(user, made.get(user.name))));
+      else if (options.dryRun === true) printDifference(edited);
+      else if (made.size > 0) printSlips(edited.farm, made);
+      else for (const login of logins) console.log(`${login}: ${options.password ? 'new password' : 'no password'}`);
+    });
+}
+
+/** A new password does not open a closed account. */
+function tellIfClosed({ name, locked, expires }: UserAccount): void {
+  if (locked === true) tell(`${name} cannot log in until you remove \`locked: true\` in farm.yaml`);
+  else if (expires !== undefined && Date.parse(expires) <= Date.now()) tell(`${name} cannot log in until you change \`expires\` in farm.yaml`);
+}
+
+/** The new hashes by login, and the passwords that were made. */
+interface NewPasswords {
+  readonly hashes: ReadonlyMap<string, string | undefined>;
+  readonly made: ReadonlyMap<string, string>;
+}
+
+async function newPasswords(directory: string, logins: readonly string[], options: PasswordOptions): Promise<NewPasswords> {
+  const hashes = new Map<string, string | undefined>(logins.map((login) => [login, undefined]));
+  // A wrong login is told before anybody has typed.
+  await editConfig(directory, (text) => setPasswords(text, hashes), true);
+  const made = new Map<string, string>();
+  for (const login of logins) {
+    const chosen = await choosePassword(login, options);
+    hashes.set(login, hashOf(chosen.secret));
+    if (chosen.made !== undefined) made.set(login, chosen.made);
+  }
+  return { hashes, made };
+}
+
+export function userRemove(): Command {
+  return new Command('remove')
+    .description('take users out of the farm; their files stay')
+    .argument('<logins...>')
+    .option(...dryRunOption)
+    .option(...jsonOption)
+    .action(async (logins: readonly string[], { dryRun, json }: ChangeOptions, command: Command) => {
+      const directory = farmDirectory(command);
+      const before = loadFarm(directory);
+      const edited = await editConfig(directory, (text) => removeUsers(text, logins), dryRun);
+      const users = usersNamed(before, logins);
+      if (json === true) return printJson(users.map((user) => userJson(user)));
+      if (dryRun === true) return printDifference(edited);
+      const shared = new Set(sharedHomes(before).map(({ user }) => user));
+      for (const user of users) console.log(`${user.name}: removed; files stay in ${shared.has(user) ? `shared${user.home}` : `${user.home} of each node`}`);
+    });
+}

@@ -1,0 +1,16 @@
+// The names under which mosrun is installed on nodes.
+
+/** Options that each name of the program implies, before its first argument. */
+export const wrappers: Readonly<Record<string, readonly string[]>> = {
+  mosrun: [],
+  nomig: ['-L'],
+  runhome: ['-h', '-L'],
+  runon: ['-L'],
+  cpujob: ['-c'],
+  iojob: ['-i'],
+  nodecay: ['-n'],
+  slowdecay: ['-s'],
+  fastdecay: ['-f'],
+};
+
+export const mosrunNames: readonly string[] = Object.keys(wrappers);

@@ -1,0 +1,45 @@
+// Writes the systemd.timer(5) that backs a farm up each day, and its service.
+import type { Farm } from '../config/farm.ts';
+import type { UnitFile } from './socket-units.ts';
+import { specifiers, word } from './unit.ts';
+
+/** Returns the units for the program with this path and these first arguments. The service is root's: homes can be read by their owners alone. */
+export function backupUnits({ directory, name }: Pick<Farm, 'directory' | 'name'>, program: readonly string[]): readonly UnitFile[] {
+  const service = [
+    '[Unit]',
+    `Description=farm ${specifiers(name)}: backup`,
+    `AssertPathExists=${specifiers(directory)}/farm.yaml`,
+    'Wants=network-online.target',
+    'After=network-online.target',
+    '',
+    '[Service]',
+    'Type=oneshot',
+    `ExecStart=${[...program, '-C', directory, 'backup'].map(word).join(' ')}`,
+    // Nodes go first.
+    'Nice=10',
+    'IOSchedulingClass=idle',
+    'NoNewPrivileges=yes',
+    'ProtectSystem=full',
+    'ProtectKernelTunables=yes',
+    'ProtectKernelModules=yes',
+    'ProtectControlGroups=yes',
+  ];
+  const timer = [
+    '[Unit]',
+    `Description=farm ${specifiers(name)}: a backup each day`,
+    '',
+    '[Timer]',
+    'OnCalendar=daily',
+    'RandomizedDelaySec=1h',
+    // A server that was off at midnight makes its backup when it is on again.
+    'Persistent=yes',
+    '',
+    '[Install]',
+    'WantedBy=timers.target',
+  ];
+  const text = (lines: readonly string[]): string => `${['# Made by: farm unit --backup', ...lines].join('\n')}\n`;
+  return [
+    { name: 'farm-backup.service', text: text(service) },
+    { name: 'farm-backup.timer', text: text(timer) },
+  ];
+}

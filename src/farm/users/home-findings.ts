@@ -1,0 +1,80 @@
+// The checks of `farm doctor` about homes: whether they are shared, are there, belong to their users, or were left behind.
+import { lstatSync } from 'node:fs';
+import { sentence, systemCode } from '../../base/errors.ts';
+import { sharedDirectory } from '../config/directory.ts';
+import type { Farm } from '../config/farm.ts';
+import { findShared } from '../config/shared.ts';
+import type { Finding } from '../explain/finding.ts';
+import { imageAccounts } from '../published/file-owners.ts';
+import { homesPath, leftHomes, sharedHomes } from './homes.ts';
+
+const check = 'homes';
+/** Names that a sentence lists; the others are counted. */
+const shownMax = 12;
+
+/** `farm` has the users of this server, too, if nodes get them. */
+export function homeFindings(farm: Farm): readonly Finding[] {
+  const unshared = unsharedFindings(farm);
+  try {
+    return [...unshared, ...presenceFindings(farm), ...leftFindings(farm)];
+  } catch (error) {
+    const code = systemCode(error);
+    if (code === undefined) throw error;
+    if (code === 'EACCES' && farm.users.length === 0) return [];
+    return [...unshared, { check, state: 'warn', says: `nobody could look: ${sentence(error)}`, ...(code === 'EACCES' && { remedy: 'sudo farm doctor' }) }];
+  }
+}
+
+/** Returns the profiles whose nodes have a /home each for themselves, although users live there. */
+export function unsharedProfiles({ users, profiles, nodes }: Farm): readonly string[] {
+  const homes = users.map(({ home }) => home).filter((home) => home.startsWith(`${homesPath}/`));
+  const used = new Set(nodes.map(({ profile }) => profile.name));
+  return profiles
+    .filter(({ name }) => (used.size === 0 ? name === 'default' : used.has(name)))
+    .filter(({ shared }) => homes.some((home) => findShared(shared, home) === undefined))
+    .map(({ name }) => name);
+}
+
+function unsharedFindings(farm: Farm): readonly Finding[] {
+  return unsharedProfiles(farm).map((profile) => ({
+    check,
+    state: 'warn',
+    says: `${homesPath} is not shared in profile ${profile}: users have other files on each node`,
+    remedy: `write \`shared: [${homesPath}]\` in profile ${profile} of farm.yaml, and restart its nodes`,
+  }));
+}
+
+function presenceFindings(farm: Farm): readonly Finding[] {
+  const homes = sharedHomes(farm).map(({ user }) => ({ user, stat: lstatSync(sharedDirectory(farm.directory, user.home), { throwIfNoEntry: false }) }));
+  const missing = homes.filter(({ stat }) => stat === undefined).map(({ user }) => user.name);
+  const foreign = homes.filter(({ user, stat }) => stat?.isDirectory() === true && stat.uid !== user.uid).map(({ user }) => user);
+  const findings: Finding[] = [];
+  if (missing.length > 0) {
+    const remedy = 'farm serve makes them once the image is built; if it runs, its log says why it cannot';
+    findings.push({ check, state: 'warn', says: `not made yet: ${listed(missing)}`, remedy });
+  }
+  const [first] = foreign;
+  if (first !== undefined) {
+    findings.push({
+      check,
+      state: 'warn',
+      says: `owned by another uid than their user's: ${listed(foreign.map(({ home }) => home))}`,
+      remedy: `correct \`uid\` in farm.yaml, or give the files to the user: chown -hR ${first.uid}:${first.gid} shared${first.home}`,
+    });
+  }
+  return findings.length === 0 && homes.length > 0 ? [{ check, state: 'ok', says: `${homes.length} in shared paths` }] : findings;
+}
+
+function leftFindings(farm: Farm): readonly Finding[] {
+  const ofImages = new Set(imageAccounts(farm).flatMap(({ user }) => [...user.keys()]));
+  const left = leftHomes(farm).filter(({ name }) => !ofImages.has(name));
+  if (left.length === 0) return [];
+  const says = `of no user in farm.yaml: ${listed(left.map(({ name }) => `shared${homesPath}/${name.replace(/[\p{Cc}\p{Cf}]/gu, '?')}`))}`;
+  // A farm without users may have them from a directory service.
+  if (farm.users.length === 0) return [{ check, state: 'ok', says }];
+  return [{ check, state: 'warn', says, remedy: 'the files of a removed user stay: move them out of shared/, or remove them' }];
+}
+
+function listed(names: readonly string[]): string {
+  return `${names.slice(0, shownMax).join(', ')}${names.length > shownMax ? `, and ${names.length - shownMax} more` : ''}`;
+}

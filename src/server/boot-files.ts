@@ -1,0 +1,149 @@
+// Finds the boot file for a path that a machine asks for by TFTP or HTTP: loader, menu, kernel, initramfs or packed root.
+import { readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { Ipv4 } from '../base/addresses.ts';
+import { type MenuTemplate, type MenuTemplates, menuTemplateNames, renderMenu } from '../boot/menus.ts';
+import { nbiCommandLine, nbiCommandLineOffset } from '../boot/nbi.ts';
+import { type BootAction, type BootPlan, imagePath, kernelCommandLine, startsKernel } from '../boot/plan.ts';
+import { type MenuRequest, menuRequest } from '../boot/search-order.ts';
+import { imagesDirectory } from '../farm/config/directory.ts';
+import type { Node } from '../farm/config/farm.ts';
+import type { BootStage } from '../farm/machines/observed.ts';
+import type { LiveFarm } from '../farm/published/live.ts';
+import { type TftpFile, tftpBytes, tftpFileBelow } from '../tftp/tftp-files.ts';
+
+export type BootFileBody =
+  | { readonly kind: 'text'; readonly text: string }
+  /** A file on the disk. The bytes of `patch` replace those that the file has at that offset. */
+  | { readonly kind: 'file'; readonly directory: string; readonly path: string; readonly patch?: { readonly offset: number; readonly bytes: Buffer } };
+
+/** A boot file, and the stage that a node has reached by fetching it. */
+export interface BootFileFound {
+  readonly body: BootFileBody;
+  readonly stage: BootStage;
+  readonly detail: string;
+  /** The node whose boot action the file carries out: set for menus, and for the kernel of a ROM that takes no menu. */
+  readonly menuOf?: Node;
+}
+
+export interface BootFiles {
+  /** Finds the file of `path`, which has no leading slash. Returns undefined if there is none for this client. `action` replaces the action of the node's boot plan. */
+  find(path: string, client: Ipv4, action?: BootAction): BootFileFound | undefined;
+}
+
+/** Paths of the files beside an image's root. No other files of an image are served. */
+const imageFile = /^images\/([a-z0-9][a-z0-9._-]*\/[0-9a-f]{12})\/((?:kernel|initramfs|root\.squashfs)(?:\.sig)?|kernel\.nbi|loaders\/[\w.-]+)$/;
+/** Names without a directory, by which loaders ask for their further files. */
+const bareLoader = /^(?:[\w-]+\.(?:kpxe|pxe|efi|0|c32|nbi)|memtest)$/i;
+
+/** Returns the boot files of a farm. `template` is the template of the iPXE menu; those of the other menus lie beside it. */
+export function bootFiles(live: LiveFarm, plan: (node: Node, action?: BootAction) => BootPlan | undefined, template: MenuTemplate): BootFiles {
+  const templates: MenuTemplates = {
+    ipxe: template,
+    autoexec: beside(template, menuTemplateNames.autoexec),
+    pxelinux: beside(template, menuTemplateNames.pxelinux),
+    grub: beside(template, menuTemplateNames.grub),
+  };
+  const images = imagesDirectory(live.directory);
+
+  /** Returns the node that the menu's path names, or else the node that has the client's address. */
+  const whose = ({ of }: MenuRequest, client: Ipv4): Node | undefined => {
+    const { byName, byMac, byUuid, byAddress } = live.published;
+    if (of.by === 'name') return byName.get(of.name);
+    const known = of.by === 'mac' ? byMac.get(of.mac) : of.by === 'uuid' ? byUuid.get(of.uuid) : of.by === 'address' ? byAddress.get(of.address) : undefined;
+    return known ?? byAddress.get(client);
+  };
+
+  const menu = (request: MenuRequest, client: Ipv4, action: BootAction | undefined): BootFileFound | undefined => {
+    const node = whose(request, client);
+    const planned = node === undefined ? undefined : plan(node, action);
+    // A loader that names its card in the path is on that card, whatever was seen of the others.
+    const boot =
+      planned?.mac !== undefined && request.of.by === 'mac' && live.published.byMac.get(request.of.mac) === node
+        ? { ...planned, mac: request.of.mac }
+        : planned;
+    if (node === undefined || boot === undefined) {
+      const byCard = request.menu === 'grub' && request.of.by === 'client';
+      return byCard ? { body: { kind: 'text', text: grubByCard }, stage: 'loader', detail: 'grub.cfg' } : undefined;
+    }
+    if (request.menu === 'nbi') return netBootImage(images, node, boot);
+    const text = renderMenu(request.menu, templates, live.published.farm.name, boot);
+    const body = { kind: 'text', text } as const;
+    if (request.menu === 'autoexec') return { body, stage: 'loader', detail: 'autoexec.ipxe' };
+    return { body, stage: 'menu', detail: `${menuNames[request.menu]}, ${boot.action}`, menuOf: node };
+  };
+
+  return {
+    find: (path, client, action) => {
+      const request = menuRequest(path); // menus go first: iPXE and PXELINUX look for theirs among the image's loaders
+      if (request !== undefined) return menu(request, client, action);
+      const [, version, file] = imageFile.exec(path) ?? [];
+      if (version !== undefined && file !== undefined) {
+        const stage = file.startsWith('loaders/') ? 'loader' : 'kernel';
+        return { body: { kind: 'file', directory: images, path: `${version}/${file}` }, stage, detail: file.replace('loaders/', '') };
+      }
+      if (path === 'boot' || path === 'boot/')
+        return { body: { kind: 'text', text: index(live.published.farm.nodes) }, stage: 'seen', detail: 'list of menus' };
+      if (!bareLoader.test(path)) return undefined;
+      const node = live.published.byAddress.get(client);
+      const boot = node === undefined ? undefined : plan(node);
+      if (boot === undefined) return undefined;
+      return { body: { kind: 'file', directory: images, path: below(boot, `loaders/${path}`) }, stage: 'loader', detail: path };
+    },
+  };
+}
+
+const menuNames = { ipxe: 'iPXE script', pxelinux: 'pxelinux.cfg', grub: 'grub.cfg' } as const;
+
+/** A grub.cfg for clients whose address another DHCP server gave: it leads to the menu of the node's card. Debian's GRUB itself asks for grub.cfg only. */
+const grubByCard = 'configfile $prefix/grub.cfg-01-$net_default_mac\nexit\n';
+
+function beside({ origin }: MenuTemplate, name: string): MenuTemplate {
+  const path = join(dirname(origin), name);
+  return { origin: path, text: readFileSync(path, 'utf8') };
+}
+
+/** Returns the path of a file of the plan's image, below the directory of all images. */
+function below({ image }: BootPlan, file: string): string {
+  return `${imagePath(image).slice('/images/'.length)}/${file}`;
+}
+
+/** Returns the image's kernel.nbi with this node's command line; undefined for a node that is to boot from its disk. */
+function netBootImage(directory: string, node: Node, boot: BootPlan): BootFileFound | undefined {
+  if (boot.action === 'local') return undefined;
+  const found = { stage: 'kernel', detail: `net boot image, ${boot.action}`, menuOf: node } as const;
+  if (!startsKernel(boot.action)) return { ...found, body: { kind: 'file', directory, path: below(boot, 'loaders/memtest.nbi') } };
+  const patch = { offset: nbiCommandLineOffset, bytes: nbiCommandLine(kernelCommandLine(boot)) };
+  return { ...found, body: { kind: 'file', directory, path: below(boot, 'kernel.nbi'), patch } };
+}
+
+/** Lists the addresses of all menus, for people. */
+function index(nodes: readonly Node[]): string {
+  return nodes.map(({ name }) => `${name}  /boot/${name}.ipxe  /boot/${name}.pxelinux  /boot/${name}.grub\n`).join('');
+}
+
+/** Opens a boot file for a TFTP transfer. Returns undefined if the file is not there. */
+export async function tftpBody(body: BootFileBody): Promise<TftpFile | undefined> {
+  if (body.kind === 'text') return tftpBytes(Buffer.from(body.text));
+  const file = await tftpFileBelow(body.directory, body.path);
+  return file === undefined || body.patch === undefined ? file : patched(file, body.patch);
+}
+
+function patched(file: TftpFile, { offset: start, bytes }: { readonly offset: number; readonly bytes: Buffer }): TftpFile {
+  return {
+    size: file.size,
+    open: async () => {
+      const open = await file.open();
+      return {
+        read: async (offset, target) => {
+          const got = await open.read(offset, target);
+          const from = Math.max(offset, start);
+          const to = Math.min(offset + got, start + bytes.length);
+          if (from < to) bytes.copy(target, from - offset, from - start, to - start);
+          return got;
+        },
+        close: () => open.close(),
+      };
+    },
+  };
+}

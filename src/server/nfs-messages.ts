@@ -1,0 +1,57 @@
+// The messages between `farm serve` and its NFS processes. NFS calls themselves go over other sockets.
+import type { Ipv4 } from '../base/addresses.ts';
+import type { Fields, Level } from '../base/log.ts';
+import type { Published } from '../farm/published/live.ts';
+import type { PackedList } from '../farm/published/packed-list.ts';
+import type { NfsEvent } from '../nfs/exports.ts';
+import type { Mapping } from '../rpc/portmap/mappings.ts';
+
+/** The part of the published farm that can be sent. The process computes the rest. */
+export type Served = Pick<Published, 'farm' | 'overlay' | 'openmosixMap'>;
+
+/** A `Served`, packed once for all processes: its overlay, and the rest. */
+export interface PackedServed {
+  readonly overlay: PackedList;
+  readonly rest: Uint8Array;
+}
+
+export type Question =
+  /** Removes all files that this node has written. */
+  | { readonly kind: 'wipe'; readonly node: string }
+  /** Holds all private trees as they are, for a backup. `nodes` are those whose journals this process writes. */
+  | { readonly kind: 'hold'; readonly nodes: readonly string[] }
+  /** Serves locks on this address, too. */
+  | { readonly kind: 'locks'; readonly address: Ipv4 };
+
+/** The lock servers on one address: their sockets, and their entries for the port mapper. */
+export interface Answer {
+  readonly sockets: readonly string[];
+  readonly mappings: readonly Mapping[];
+}
+
+export type ToProcess =
+  | {
+      readonly kind: 'start';
+      /** Index of the socket in `relays` on which this process listens. The others lead to the other processes. */
+      readonly index: number;
+      readonly relays: readonly string[];
+      readonly directory: string;
+      readonly key: Uint8Array;
+      readonly served: Served;
+    }
+  | { readonly kind: 'published'; readonly served: PackedServed }
+  /** A client's connection. The socket is sent with the message. */
+  | { readonly kind: 'connection' }
+  /** A question. The answer has the same number. */
+  | { readonly kind: 'ask'; readonly number: number; readonly question: Question }
+  /** Releases the locks that the client with this address holds. */
+  | { readonly kind: 'release'; readonly address: Ipv4; readonly why: string }
+  | { readonly kind: 'close' };
+
+export type FromProcess =
+  | { readonly kind: 'ready' }
+  /** The answer to a question. `error` is the reason if the process could not do it. */
+  | { readonly kind: 'answer'; readonly number: number; readonly answer: Answer | undefined; readonly error: string | undefined }
+  | { readonly kind: 'log'; readonly level: Level; readonly event: string; readonly fields: Fields }
+  /** An event of the NFS server. `begins` is true if a mount begins a boot of the client. */
+  | { readonly kind: 'observed'; readonly event: NfsEvent; readonly begins: boolean };

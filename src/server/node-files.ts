@@ -1,0 +1,72 @@
+// Serves the files of one node by HTTP: the overlays for a root in memory, the reinstall program, and signatures.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Ipv4 } from '../base/addresses.ts';
+import { systemCode } from '../base/errors.ts';
+import type { HttpAnswer } from '../boot/http/answers.ts';
+import type { HttpRequest } from '../boot/http/server.ts';
+import { tagClient } from '../farm/config/farm.ts';
+import type { Images } from '../farm/images/images.ts';
+import type { OverlayAccess } from '../farm/machines/overlay-access.ts';
+import type { LiveFarm } from '../farm/published/live.ts';
+import { overlayArchive } from '../image/making/overlay-archive.ts';
+import { readImageKey, signBytes } from '../image/sign.ts';
+
+/** Path of the key that signs images, in PEM. `farm image build --sign` makes it. */
+export const imageKeyFile = 'state/image-key';
+
+/** Path of the program that `farm boot <node> reinstall` runs on a node: a script for busybox sh, or any static program. */
+export const reinstallFile = 'overlays/reinstall';
+
+const nodePath = /^\/boot\/(?:([a-z0-9-]+)|medium\/([\w.-]+\/[0-9a-f]{12}))\/(overlay\.tar|reinstall)(\.sig)?$/i;
+
+/** The User-Agent of busybox wget, which the initramfs of every version uses. */
+const initramfsUserAgent = 'Wget';
+
+interface NodeFileSources {
+  readonly live: LiveFarm;
+  readonly images: Images;
+  readonly access: OverlayAccess;
+}
+
+/**
+ * Answers `/boot/<node>/overlay.tar`, `/boot/<node>/reinstall` and the `.sig` of each, to the address of that node alone. Outside a boot the overlay
+ * has only the files that every user of the node can read. A boot medium knows no node's name, and has `medium/<image>/<version>` in its place.
+ * Returns undefined if there is no such file for this client. Throws `FarmError` `overlay.size`, `image.*`.
+ */
+export function nodeFile({ live, images, access }: NodeFileSources, request: HttpRequest, client: Ipv4): HttpAnswer | undefined {
+  const node = live.published.byAddress.get(client);
+  const [, name, ofMedium, file, suffix] = nodePath.exec(request.path) ?? [];
+  if (node === undefined || (ofMedium === undefined && name !== node.name)) return undefined;
+  if (ofMedium !== undefined && images.image(ofMedium) === undefined)
+    return { kind: 'error', status: 410, message: `the farm has no image ${ofMedium} any more`, hint: 'make the medium again: farm media iso --all' };
+  const isSignature = suffix !== undefined;
+  if (file === 'reinstall') return bytesOrSignature(live, readIfThere(join(live.directory, reinstallFile)), isSignature);
+
+  const version = ofMedium ?? images.current(node.profile.image);
+  const base = version === undefined ? undefined : images.base(version);
+  if (base === undefined) return undefined;
+  const withSecrets = isSignature ? access.wasGranted(node.name) : request.method === 'GET' && access.grant(node);
+  // An initramfs must not start a root that lacks its keys, as it would after a restart of the server. If it is refused, it asks DHCP and tries again.
+  if (!withSecrets && request.headers['user-agent'] === initramfsUserAgent)
+    return { kind: 'error', status: 403, message: `the server has not seen ${node.name} begin a boot`, hint: 'a node that boots tries again by itself' };
+  const bytes = overlayArchive(base, tagClient(live.published.farm, node), withSecrets ? 'all' : 'world-readable');
+  return bytesOrSignature(live, bytes, isSignature);
+}
+
+function bytesOrSignature(live: LiveFarm, bytes: Buffer | undefined, isSignature: boolean): HttpAnswer | undefined {
+  if (bytes === undefined) return undefined;
+  const type = 'application/octet-stream';
+  if (!isSignature) return { kind: 'bytes', bytes, type };
+  const key = readImageKey(join(live.directory, imageKeyFile));
+  return key === undefined ? undefined : { kind: 'bytes', bytes: signBytes(key, bytes), type };
+}
+
+function readIfThere(path: string): Buffer | undefined {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    if (systemCode(error) === 'ENOENT') return undefined;
+    throw error;
+  }
+}

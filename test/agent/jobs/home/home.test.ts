@@ -1,0 +1,51 @@
+// Tests that a home forgets no job whose mosrun may still ask for it: that mosrun would start its program a second time.
+
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { Deputy } from '../../../../src/agent/jobs/home/deputy.ts';
+import type { Home } from '../../../../src/agent/jobs/home/home.ts';
+import { openHome } from '../../../../src/agent/jobs/home/home.ts';
+import { openHomeTable } from '../../../../src/agent/jobs/home/home-table.ts';
+import { noWishes } from '../../../../src/cluster/messages/luggage.ts';
+import { jobSpec } from '../../../support/fake-engine.ts';
+import { fakeNode } from '../../../support/fake-node.ts';
+
+const spec = jobSpec(1, 100);
+let directory: string;
+let home: Home;
+
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'farm-home-'));
+  home = openHome(fakeNode(1), directory);
+  home.table.enter(spec, noWishes, 2);
+});
+
+afterEach(() => rmSync(directory, { recursive: true }));
+
+const nextTable = () => openHomeTable(fakeNode(1), directory);
+
+test('a job that is given up while its deputy is not back keeps its end for that deputy', () => {
+  home.giveUp(spec.id, 'no node is left');
+  expect(nextTable().last(spec.id)).toEqual({ status: 137, why: 'the job is lost: no node is left' });
+});
+
+test('nothing is kept of a job whose deputy is gone', () => {
+  home.deputies.set(spec.id, { isGone: true } as Deputy);
+  home.drop(spec.id, { status: 137 });
+  expect(nextTable().known().size).toBe(0);
+});
+
+test('the end of a job is kept for a deputy that the ending agent has let go of', () => {
+  home.deputies.set(spec.id, { isGone: true } as Deputy);
+  home.stop();
+  home.drop(spec.id, { status: 3 });
+  expect(nextTable().last(spec.id)).toEqual({ status: 3 });
+});
+
+test('an agent that is ending gives up no job', () => {
+  home.stop();
+  home.giveUp(spec.id, 'the agent of this node is ending');
+  expect([...nextTable().jobs.keys()]).toEqual([spec.id]);
+});

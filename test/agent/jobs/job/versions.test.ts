@@ -1,0 +1,43 @@
+// Tests on which nodes a job can be thawed that another node has frozen.
+
+import { describe, expect, test } from 'vitest';
+import { mismatch, ownVersions, parseFeatures } from '../../../../src/agent/jobs/job/versions.ts';
+import { versions } from '../../../support/fake-node.ts';
+
+describe('a job that another node has frozen', () => {
+  test.each([
+    ['a job from an equal node can be thawed', {}, undefined],
+    ['a job from a node with another criu cannot be thawed', { criu: '3.17.1' }, 'criu 4.1.1 here, 3.17.1 there'],
+    ['a job from a node without criu cannot be thawed', { criu: '' }, 'criu 4.1.1 here, none there'],
+    ['a job from a processor that can do more cannot be thawed', { features: ['sse', 'sse2', 'avx2'] }, 'the processor here lacks avx2'],
+    ['a job from a processor that can do less can be thawed', { features: ['sse'] }, undefined],
+    ['a job from a node under a hypervisor can be thawed', { features: ['sse', 'hypervisor'] }, undefined],
+    ['a job from a node with newer microcode can be thawed', { features: ['sse', 'md_clear', 'flush_l1d', 'hwp', 'ept'] }, undefined],
+    ['a job from a node with another job protocol cannot be thawed', { agent: '0.2.0' }, 'job protocol 0.1.0 here, 0.2.0 there'],
+  ])('%s', (_what, there, expected) => {
+    expect(mismatch(versions, { ...versions, ...there })).toBe(expected);
+  });
+
+  test('jobs and checkpoints pass between this version and 0.1.0 or 0.2.0, in both directions', async () => {
+    const own = await ownVersions('4.1.1', 'mos');
+    // Both released agents send and store this text, and refuse any other.
+    const released = { ...own, agent: '0.1.0' };
+    expect(own).toEqual(released);
+    expect(mismatch(own, released)).toBeUndefined();
+  });
+
+  test('a job comes home from a node with another job protocol', () => {
+    expect(mismatch(versions, { ...versions, agent: '0.2.0' }, true)).toBeUndefined();
+  });
+
+  test('a job comes home from an agent of the same image that names another kernel, and from no other image', () => {
+    const here = { ...versions, image: '/debian-13/1' };
+    expect(mismatch(here, { ...here, kernel: '7.3' }, true)).toBeUndefined();
+    expect(mismatch(here, { ...here, kernel: '7.3', image: '/debian-13/2' }, true)).toMatch(/^kernel .* here, 7.3 there$/);
+  });
+
+  test('the flags of the first processor are read', () => {
+    expect(parseFeatures('processor\t: 0\nflags\t\t: fpu sse sse2\nbugs\t\t:\n')).toEqual(['fpu', 'sse', 'sse2']);
+    expect(parseFeatures('')).toEqual([]);
+  });
+});

@@ -1,0 +1,118 @@
+// The kernel's calls about locks, answered by a home that grants, refuses or is silent.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { lockManager } from '../../../../src/agent/jobs/locks/lock-manager.ts';
+import { ipv4 } from '../../../../src/base/addresses.ts';
+import { ByteReader, ByteWriter } from '../../../../src/base/bytes.ts';
+import { fileLockCall, type LockOutcome } from '../../../../src/cluster/messages/locks.ts';
+import { FileHandles } from '../../../../src/nfs/handles.ts';
+import { writeLockArguments, writeUnlockArguments } from '../../../../src/nlm/arguments.ts';
+import { nlmProcedures } from '../../../../src/nlm/nlm.ts';
+import { readStatusResult } from '../../../../src/nlm/results.ts';
+
+const root = ipv4('127.128.0.1');
+const handle = new FileHandles(Buffer.from('key')).encode({ owner: 3, generation: 1, object: 7 });
+const lock = { caller: 'n2', handle, ownerHandle: Buffer.alloc(0), svid: 5, offset: 0n, length: 0n };
+
+/** The home's next answers; it is silent if this is undefined. */
+let outcome: LockOutcome['outcome'] | Promise<LockOutcome['outcome']> | undefined;
+let directory: string;
+let isLost: boolean;
+let heard: string[];
+let manager: ReturnType<typeof lockManager>;
+
+function start(): void {
+  const call = async (node: number, _name: string, body: unknown) => {
+    heard.push(`${fileLockCall.question(body).act} at ${node}`);
+    if (outcome === undefined) throw new Error('the link is down');
+    return { outcome: await outcome };
+  };
+  const grant = async () => void heard.push('the kernel is told');
+  manager = lockManager({ link: { call }, directory, boot: 'first', isLost: () => isLost, grant, log: (_level, event) => heard.push(event) });
+}
+
+beforeEach(() => {
+  vi.useFakeTimers();
+  [outcome, isLost, heard, directory] = ['granted', false, [], mkdtempSync(join(tmpdir(), 'farm-locks-'))];
+  start();
+});
+afterEach(() => {
+  manager.close();
+  vi.useRealTimers();
+  rmSync(directory, { recursive: true });
+});
+
+async function kernel(name: 'LOCK' | 'CANCEL' | 'UNLOCK', block = true): Promise<string> {
+  const [call, reply] = [new ByteWriter(), new ByteWriter()];
+  (name === 'UNLOCK' ? writeUnlockArguments : writeLockArguments)(call, 4, { cookie: Buffer.alloc(4), lock, block, exclusive: true, reclaim: false, state: 1 });
+  const caller = { client: root, port: 700, transport: 'tcp', credential: { flavor: 'none' } } as const;
+  (await manager.program.versions.get(4)?.[nlmProcedures[name]]?.run(caller, new ByteReader(call.bytes())))?.encode(reply);
+  return readStatusResult(new ByteReader(reply.bytes())).status;
+}
+
+test.each([
+  ['granted', 'GRANTED'],
+  ['denied', 'DENIED'],
+  ['stale', 'STALE_FH'],
+  ['failed', 'DENIED_NOLOCKS'],
+  [undefined, 'DENIED_GRACE_PERIOD'],
+] as const)('a process that does not wait hears of the answer %s as %s, and nothing is asked again', async (answer, status) => {
+  outcome = answer;
+  expect(await kernel('LOCK', false)).toBe(status);
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(heard.filter((each) => each === 'lock at 3')).toHaveLength(1);
+});
+
+test('a process that waits is told once when it has the lock, also after the home was silent', async () => {
+  outcome = undefined;
+  expect([await kernel('LOCK'), await kernel('LOCK')]).toEqual(['BLOCKED', 'BLOCKED']);
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(heard.filter((each) => each !== 'lock at 3')).toEqual(['locks.unanswered']);
+  [outcome, heard] = ['granted', []];
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(heard).toEqual(['lock at 3', 'the kernel is told']);
+});
+
+test('a wait that is cancelled ends, and the kernel has to unlock only if the home may have granted the lock', async () => {
+  for (const [answer, status] of [['denied', 'GRANTED'] as const, [undefined, 'DENIED'] as const]) {
+    outcome = answer;
+    await kernel('LOCK');
+    expect(await kernel('CANCEL')).toBe(status);
+    heard = [];
+    await vi.advanceTimersByTimeAsync(5000);
+    expect(heard).toEqual([]);
+  }
+});
+
+test('a cancel that crosses the grant waits for it, and makes the kernel unlock', async () => {
+  outcome = 'denied';
+  await kernel('LOCK');
+  outcome = new Promise((resolve) => setTimeout(resolve, 1000, 'granted'));
+  await vi.advanceTimersByTimeAsync(500);
+  const cancelled = kernel('CANCEL');
+  await vi.advanceTimersByTimeAsync(500);
+  expect(await cancelled).toBe('DENIED');
+});
+
+test('an unlock is repeated while the home is silent, and succeeds when the home is given up, so that the process can end', async () => {
+  outcome = undefined;
+  expect(await kernel('UNLOCK')).toBe('DENIED_GRACE_PERIOD');
+  isLost = true;
+  expect([await kernel('UNLOCK'), await kernel('LOCK')]).toEqual(['GRANTED', 'STALE_FH']);
+});
+
+test.each([
+  ['by itself', () => vi.advanceTimersByTimeAsync(20_000), ['unlock at 3']],
+  ['before any new lock', () => kernel('LOCK'), ['unlock at 3', 'lock at 3']],
+])('a home that comes back hears once of the unlocks that it has missed, %s, also from the next agent', async (_, act, expected) => {
+  isLost = true;
+  await kernel('UNLOCK');
+  manager.close();
+  start();
+  await vi.advanceTimersByTimeAsync(20_000);
+  isLost = false;
+  await act();
+  expect(heard).toEqual(expected);
+});

@@ -1,0 +1,65 @@
+// Tests that a move is settled when the agent at its other end is started anew.
+import { expect, test } from 'vitest';
+import type { Fault } from '../../../../src/agent/jobs/moves/departure.ts';
+import { openDriver } from '../../../../src/agent/jobs/moves/driver.ts';
+import { answer } from '../../../../src/cluster/link/link.ts';
+import { homeCall } from '../../../../src/cluster/messages/jobs.ts';
+import { noWishes } from '../../../../src/cluster/messages/luggage.ts';
+import { FakeWorld, jobSpec } from '../../../support/fake-engine.ts';
+import { FakeLinks } from '../../../support/fake-links.ts';
+import { fakeHosting, fakeNode } from '../../../support/fake-node.ts';
+
+const offered = {
+  job: { id: jobSpec(1, 100).id, home: 1, cpu: 1, memory: 1, traffic: { node: 1, ratio: 0 } },
+  source: { id: 1, cpus: 1, speed: 1, wanted: 1, memory: { total: 1, usable: 1 } },
+  reason: 'asked',
+  nodes: 2,
+} as const;
+
+/** Returns two nodes whose move of a job from 1 to 2 stands: the job is stored and given, and `yours` was lost. No round has run yet. */
+async function stuckMove(gossip: Map<number, number>) {
+  const links = new FakeLinks();
+  const world = new FakeWorld();
+  const fault: Fault = (step) => {
+    if (step === 'restore') links.fate = (from) => (from === 1 ? 'lost' : 'arrives');
+  };
+  const start = (self: number, incarnation: number) => {
+    const node = fakeNode(self, { link: links.of(self), member: (id) => ({ state: 'alive', incarnation: gossip.get(id) ?? 0, since: 0 }) });
+    const hosting = fakeHosting(node, world);
+    return { hosting, driver: openDriver(node, hosting, { incarnation, verdict: () => undefined, onMoved() {}, fault }) };
+  };
+  const [source, target] = [start(1, 5), start(2, 5)];
+  answer(links.of(1), homeCall, () => ({ known: true, where: 1 }));
+  await source.hosting.start(jobSpec(1, 100), noWishes);
+  source.driver.offer(2, offered);
+  await expect.poll(() => source.driver.holds(offered.job.id)).toBe('stands');
+  return { links, start, source, target };
+}
+
+test.each([
+  ['source', 1, 'target'],
+  ['target', 2, 'source'],
+] as const)('a move is settled if the agent of its %s is started anew before the first round at the other end', async (_, renewed, other) => {
+  const gossip = new Map([1, 2].map((id) => [id, 5]));
+  const { links, start, [other]: left } = await stuckMove(gossip);
+  start(renewed, 6);
+  gossip.set(renewed, 6);
+  links.fate = () => 'arrives';
+  await left.driver.round();
+  expect(left.driver.underWay()).toMatchObject({ leaving: [], arriving: [] });
+  await expect.poll(() => left.driver.holds(offered.job.id)).toBe('runs');
+});
+
+test('a move goes on if gossip tells only late of the start of the agent that has offered it', async () => {
+  const gossip = new Map([[1, 4]]);
+  const { links, source, target } = await stuckMove(gossip);
+  gossip.set(1, 5);
+  const asked: string[] = [];
+  links.fate = (_from, _to, name) => {
+    asked.push(name);
+    return 'arrives';
+  };
+  await target.driver.round();
+  await expect.poll(() => [source, target].map(({ driver }) => driver.holds(offered.job.id))).toEqual(['none', 'runs']);
+  expect(asked).not.toContain('job.holds');
+});

@@ -1,0 +1,54 @@
+// Tests made passwords and login names, and compares the hashes with those of this system's crypt(3), through perl.
+import { describe, expect, it } from 'vitest';
+import { freeLogin, loginStem, splitName } from '../../../src/farm/users/login-names.ts';
+import { hashPassword, isUsableHash, makePassword, passwordFault } from '../../../src/farm/users/passwords.ts';
+import { crypt } from '../../support/crypt.ts';
+
+describe('a hash', () => {
+  const lengths = [1, 2, 63, 64, 65, 128, 256].map((length) => 'abcdefg'.repeat(40).slice(0, length));
+  it.each([...lengths, 'Grüße, 世界 $6$ "x"'])('of password %# is the one that crypt(3) makes', (password) => {
+    const hash = hashPassword(password);
+    expect(hash).toMatch(/^\$6\$[./\w]{16}\$[./\w]{86}$/);
+    expect(crypt(password, hash)).toBe(hash);
+    expect(isUsableHash(hash)).toBe(true);
+  });
+
+  it('has a salt of its own, and fits no other password', () => {
+    const hash = hashPassword('secret');
+    expect(hashPassword('secret')).not.toBe(hash);
+    expect(crypt('Secret', hash)).not.toBe(hash);
+  });
+});
+
+describe('a password', () => {
+  it('is made of characters that cannot be mistaken', () => {
+    expect(makePassword()).toMatch(/^[a-hjkmnp-x2-9]{12}$/);
+  });
+
+  it.each(['', 'a\tb', 'a\0', 'ü'.repeat(129)])('%# is refused, because nobody could log in with it', (password) => {
+    expect(passwordFault(password)).toBeDefined();
+  });
+});
+
+describe('a login', () => {
+  it.each([
+    ['Anna Müller', 'amueller'],
+    ['Anna Mu\u0308ller', 'amueller'],
+    ['Müller-Groß, Anna Maria', 'amuellergross'],
+    ['Émile Zoë Nuñez', 'enunez'],
+    ["Seán O'Brien", 'sobrien'],
+    ['Łukasz Wałęsa', 'lwalesa'],
+    ['İpek Yıldız', 'iyildiz'],
+    ['Søren Kjær', 'skjaer'],
+    ['Nguyễn, Đức', 'dnguyen'],
+    ['Cher', 'cher'],
+    [`A ${'b'.repeat(40)}`, `a${'b'.repeat(19)}`],
+    ['王 芳', undefined],
+  ])('of %s is %s', (name, login) => {
+    expect(loginStem(splitName(name))).toBe(login);
+  });
+
+  it('gets a number if it is taken', () => {
+    expect(freeLogin('ann', new Set(['ann', 'ann2']))).toBe('ann3');
+  });
+});

@@ -1,0 +1,50 @@
+// The folders of src/ stay rooms that one can name: Biome refuses an import that runs up, and no folder grows past what one reads at a glance.
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { describe, expect, it, test } from 'vitest';
+import { top } from './logged.ts';
+
+/** More files than this in one folder are two rooms. */
+const filesMax = 30;
+
+describe('an import', () => {
+  it.each([
+    ['src/base/clock.ts', '../farm/server.ts', 'src/farm is not a layer below src/base'],
+    ['src/dhcp/answer.ts', '../tftp/packet.ts', 'src/tftp is not a layer below src/dhcp'],
+    ['src/farm/config/places.ts', '../server.ts', 'src/farm is not a layer below src/farm/config'],
+    ['src/cli/main.ts', '../agent/log.ts', 'Only src/agent may import src/agent'],
+  ])('of %s from %s is refused, with the rooms named', (file, specifier, complaint) => {
+    expect(lint(file, specifier)).toContain(complaint);
+  });
+
+  it('from a room below or from its own is fine', () => {
+    for (const specifier of ['../../base/clock.ts', './farm.ts']) {
+      expect(lint('src/farm/config/places.ts', specifier)).toMatch(/^Checked 1 file in \S+ No fixes applied\.\s*$/);
+    }
+  });
+});
+
+test(`no folder of src/ holds more than ${filesMax} files`, () => {
+  const folders = new Map<string, number>();
+  for (const entry of readdirSync(join(top, 'src'), { recursive: true, withFileTypes: true })) {
+    if (entry.isFile()) folders.set(entry.parentPath, (folders.get(entry.parentPath) ?? 0) + 1);
+  }
+  expect([...folders].filter(([, files]) => files > filesMax)).toEqual([]);
+});
+
+/** Lints a checkout that has only this file, by the rule of the real one. */
+function lint(file: string, specifier: string): string {
+  const checkout = mkdtempSync(join(tmpdir(), 'farm-rooms-'));
+  try {
+    writeFileSync(join(checkout, 'biome.json'), JSON.stringify({ plugins: [join(top, 'scripts/layers.mjs')] }));
+    mkdirSync(dirname(join(checkout, file)), { recursive: true });
+    writeFileSync(join(checkout, file), `import { something } from '${specifier}';\n\nexport const other = something;\n`);
+    const { stdout, stderr, error } = spawnSync(join(top, 'node_modules/.bin/biome'), ['lint', file], { cwd: checkout, encoding: 'utf8' });
+    if (error) throw error;
+    return stdout + stderr;
+  } finally {
+    rmSync(checkout, { recursive: true });
+  }
+}
