@@ -67,7 +67,9 @@ function programsIn(/** @type {string} */ place) {
   if (/\.[cm]?[jt]s$/.test(place)) return /\/\* (?:sh|bash|perl) \*\//.test(text) ? programsInStrings(place, text) : [];
   if (place.endsWith('.yaml')) return programsInRecipe(place, text);
   const language = languageOf(text) ?? /\.(sh|pl)$/.exec(place)?.[1]?.replace('pl', 'perl');
-  return language === undefined ? [] : [{ place, language, text }];
+  // These two share variables with frames.pl, which is put in front of them when they run.
+  const prelude = /adoption\/(deputy|relay)\.pl$/.test(place) ? `${readFileSync(join(top, dirname(place), 'frames.pl'))}#line 1\n` : '';
+  return language === undefined ? [] : [{ place, language, text: prelude + text }];
 }
 
 /** Reads the language of a program from its first line. */
@@ -91,15 +93,6 @@ function programsInRecipe(/** @type {string} */ path, /** @type {string} */ reci
 /** @returns {Program[]} */
 function programsInStrings(/** @type {string} */ path, /** @type {string} */ text) {
   const file = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true);
-  // A file whose name ends in -script.ts may have a part that several programs share.
-  const shared = [...text.matchAll(/ from '(\.[^']*-script\.ts)'/g)].map(([, name = '']) => join(top, dirname(path), name));
-  const sources = [...shared.map((name) => ts.createSourceFile(name, readFileSync(name, 'utf8'), ts.ScriptTarget.Latest, true)), file];
-  /** @type {Map<string, ts.Expression>} */
-  const constants = new Map();
-  for (const statement of sources.flatMap(({ statements }) => [...statements])) {
-    if (!ts.isVariableStatement(statement)) continue;
-    for (const { name, initializer } of statement.declarationList.declarations) if (initializer !== undefined) constants.set(name.getText(), initializer);
-  }
   /** @type {Program[]} */
   const found = [];
   find(file);
@@ -108,25 +101,25 @@ function programsInStrings(/** @type {string} */ path, /** @type {string} */ tex
   function find(/** @type {ts.Node} */ node) {
     const [, language] = /\/\* (sh|bash|perl) \*\/\s*$/.exec(text.slice(node.getFullStart(), node.getStart())) ?? [];
     if (language === undefined) ts.forEachChild(node, find);
-    else found.push({ place: `${path}:${file.getLineAndCharacterOfPosition(node.getStart()).line + 1}`, language, text: textOf(node) });
+    else
+      found.push({
+        place: `${path}:${file.getLineAndCharacterOfPosition(node.getStart()).line + 1}`,
+        language,
+        text: textOf(node),
+      });
   }
+}
 
-  /** The text that a string has when farm runs. A value that is not known here is replaced by its name. */
-  function textOf(/** @type {ts.Node} */ node) {
-    /** @type {string} */
-    let value;
-    if (ts.isStringLiteralLike(node)) value = node.text;
-    else if (ts.isTemplateExpression(node)) value = node.head.text + node.templateSpans.map((span) => textOf(span.expression) + span.literal.text).join('');
-    else if (ts.isBinaryExpression(node)) value = textOf(node.left) + textOf(node.right);
-    else if (ts.isTaggedTemplateExpression(node)) value = raw(node.template);
-    else if (ts.isIdentifier(node) && constants.has(node.text)) value = textOf(/** @type {ts.Expression} */ (constants.get(node.text)));
-    else value = node.getText().replaceAll(/\W+/g, '_');
-    return value;
-  }
-
-  /** The text of a template of String.raw, in which a backslash is a backslash. */
-  function raw(/** @type {ts.TemplateLiteral} */ template) {
-    if (ts.isNoSubstitutionTemplateLiteral(template)) return template.rawText ?? template.text;
-    return (template.head.rawText ?? '') + template.templateSpans.map((span) => textOf(span.expression) + (span.literal.rawText ?? '')).join('');
-  }
+/**
+ * Returns the text of a string expression. Constants of the same file are substituted; any other value becomes a word.
+ * @returns {string}
+ */
+function textOf(/** @type {ts.Node} */ node, isRaw = false) {
+  const part = (/** @type {{ text: string, rawText?: string }} */ { text, rawText = text }) => (isRaw ? rawText : text);
+  if (ts.isStringLiteralLike(node)) return part(node);
+  if (ts.isTaggedTemplateExpression(node)) return textOf(node.template, true);
+  if (ts.isTemplateExpression(node)) return part(node.head) + node.templateSpans.map((span) => textOf(span.expression) + part(span.literal)).join('');
+  const statements = node.getSourceFile().statements.filter(ts.isVariableStatement);
+  const constant = statements.flatMap(({ declarationList }) => declarationList.declarations).find(({ name }) => name.getText() === node.getText());
+  return constant?.initializer === undefined ? node.getText().replaceAll(/\W+/g, '_') : textOf(constant.initializer);
 }

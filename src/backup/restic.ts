@@ -3,6 +3,8 @@ import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { FarmError, WireError } from '../base/errors.ts';
 import { type Fields, fields, readJson } from '../base/fields.ts';
+import { shellProgram } from '../base/shell.ts';
+import bindMounts from '../helpers/bind-mounts.sh' with { type: 'text' };
 import type { Frozen } from './frozen-paths.ts';
 
 /** A place where backups are stored, and what opens it. */
@@ -99,21 +101,11 @@ async function runRestic(
   return { status, text: text.join('\n'), complaints };
 }
 
-/** Mounts pairs of directories over each other. */
-const mountPairs = /* sh */ `
-while [ "$1" != -- ]; do
-  mount --bind "$1" "$2" || exit
-  shift 2
-done
-shift
-exec "$@"
-`;
-
 /** Returns the beginning of a command line that runs a program in a mount namespace of its own, in which the frozen directories have their usual paths. */
 function showing(frozen: readonly Frozen[]): readonly string[] {
   if (frozen.length === 0) return [];
   const pairs = frozen.flatMap(({ directory, view }) => [view, directory]);
-  return ['unshare', '--mount', '--propagation', 'private', 'sh', '-c', mountPairs, 'sh', ...pairs, '--'];
+  return ['unshare', '--mount', '--propagation', 'private', 'sh', '-c', shellProgram(bindMounts), 'sh', ...pairs, '--'];
 }
 
 function messageOf(line: string): Fields | undefined {

@@ -27,6 +27,7 @@ sub SYS_wait4() { (61, 114, 260, -1)[ARCH] }
 
 # errno(3)
 sub ENOENT() { 2 }
+sub ESRCH() { 3 }
 sub EINTR() { 4 }
 sub EBADF() { 9 }
 sub EAGAIN() { 11 }

@@ -1,9 +1,13 @@
 // Opens UDP sockets, tied to one network interface if wanted (SO_BINDTODEVICE, socket(7)).
+// node:dgram cannot set that option, so a Perl child sets it on the inherited descriptor. Debian always has perl-base.
 import { spawn } from 'node:child_process';
 import { type BindOptions, createSocket, type Socket } from 'node:dgram';
 import { constants } from 'node:os';
+import bindDevice from '../../helpers/udp-bind-device.pl' with { type: 'text' };
+import probePort from '../../helpers/udp-probe-port.pl' with { type: 'text' };
 import type { Ipv4 } from '../addresses.ts';
 import { FarmError, sentence, systemCode } from '../errors.ts';
+import { perlProgram } from '../perl.ts';
 import { interfaceNameError } from './interface-name.ts';
 import { takePassed } from './passed-sockets.ts';
 
@@ -23,15 +27,6 @@ export interface UdpOptions {
   readonly receiveBuffer?: number;
 }
 
-// node:dgram can neither set SO_BINDTODEVICE nor create a socket before its bind(2). Socket options belong to the open file, though, not to the process: a
-// child that inherits the descriptor can set them. perl-base is Essential on Debian, and these programs need no Perl module. Numbers of Linux on x86 and ARM:
-// SOL_SOCKET 1, SO_BINDTODEVICE 25, SO_RCVBUFFORCE 33, AF_INET 2, SOCK_DGRAM 2. Both programs exit with errno.
-const tieProgram =
-  /* perl */ 'open(my $s, "+<&=", 3) or exit $!; setsockopt($s, 1, 25, "$ARGV[0]\\0") or exit $!; $ARGV[1] and setsockopt($s, 1, 33, pack("i", $ARGV[1]))';
-const probeProgram =
-  /* perl */ 'socket(my $s, 2, 2, 17) or exit $!; setsockopt($s, 1, 25, "$ARGV[0]\\0") or exit $!; ' +
-  'bind($s, pack("S n C4 x8", 2, $ARGV[2], split(/\\./, $ARGV[1]))) or exit $!';
-
 /**
  * Binds a UDP/IPv4 socket. Throws `FarmError`: `port.taken`, `port.privilege`, `address.absent`, `interface.absent`, `interface.bind`. Datagrams that come
  * before the socket is tied are lost, not delivered: listeners can be added only to the returned socket.
@@ -43,7 +38,7 @@ export async function openUdp(options: UdpOptions): Promise<Socket> {
   if (name !== undefined) {
     // The bind below needs SO_REUSEADDR, or two of our sockets on port 67 of two interfaces would exclude each other before they are tied. With SO_REUSEADDR
     // a foreign server on the same interface would go unnoticed, so a socket without it tries first.
-    await asPerl(options, name, probeProgram, [name, options.address, String(options.port)]);
+    await asPerl(options, name, probePort, [name, options.address, String(options.port)]);
   }
   const socket = unboundUdp(name !== undefined);
   try {
@@ -51,7 +46,7 @@ export async function openUdp(options: UdpOptions): Promise<Socket> {
     if (options.broadcast === true) socket.setBroadcast(true);
     const { receiveBuffer } = options;
     if (receiveBuffer !== undefined) socket.setRecvBufferSize(receiveBuffer);
-    if (name !== undefined) await asPerl(options, name, tieProgram, [name, String(receiveBuffer ?? 0)], descriptor(socket, name));
+    if (name !== undefined) await asPerl(options, name, bindDevice, [name, String(receiveBuffer ?? 0)], descriptor(socket, name));
     return socket;
   } catch (error) {
     socket.close();
@@ -116,7 +111,7 @@ async function asPerl(options: UdpOptions, name: string, program: string, args: 
   if (refusal !== undefined) throw refusal;
   const status = await new Promise<number | string>((resolve, reject) => {
     // Descriptor 3, not 0 to 2: libuv would clear O_NONBLOCK on those, which the open file shares with our event loop.
-    const child = spawn('perl', ['-e', program, ...args], { stdio: ['ignore', 'ignore', 'ignore', fd ?? 'ignore'] });
+    const child = spawn('perl', ['-e', perlProgram(program), ...args], { stdio: ['ignore', 'ignore', 'ignore', fd ?? 'ignore'] });
     child.once('error', (error) => {
       reject(
         new FarmError('interface.bind', `a socket cannot be tied to ${name}: perl did not start (${sentence(error)})`, 'apt-get install perl-base', error),

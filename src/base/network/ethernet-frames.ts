@@ -1,7 +1,10 @@
 // Sends and receives Ethernet frames through a packet socket (packet(7)) that a child process holds.
+
+import packetSocket from '../../helpers/packet-socket.pl' with { type: 'text' };
 import { type Mac, macFromBytes } from '../addresses.ts';
 import { FarmError } from '../errors.ts';
 import { KeptChild } from '../kept-child.ts';
+import { perlProgram } from '../perl.ts';
 import { interfaceNameError } from './interface-name.ts';
 
 /** An instruction of a socket filter (struct sock_filter of linux/filter.h): code, jump if true, jump if false, operand. */
@@ -37,50 +40,6 @@ export interface FrameDoor {
   close(): Promise<void>;
 }
 
-// Numbers of Linux on x86 and ARM: AF_PACKET 17, SOCK_RAW 3, SOL_SOCKET 1, SO_ATTACH_FILTER 26, SIOCGIFINDEX 0x8933, SIOCGIFHWADDR 0x8927, ARPHRD_ETHER 1,
-// EAFNOSUPPORT 97, SIOCGIFFLAGS 0x8913, IFF_UP 1, ENETDOWN 100, AF_INET6 10, SOCK_DGRAM 2, IPPROTO_IPV6 41, IPV6_JOIN_GROUP 20, PACKET_OTHERHOST 3, ENOBUFS
-// 105 (a full transmit queue: that frame is dropped). Records in both directions are a 16-bit length and that many bytes; the first record that the program
-// writes is the interface's address. The socket hears nothing before bind, so no frame passes unfiltered. The program ends with its stdin, so with its
-// parent, and not by the Ctrl-C that the terminal sends to both. After an error it exits with errno.
-const program = /* perl */ `
-my ($name, $type, $filter, @groups) = @ARGV;
-$SIG{$_} = "IGNORE" for qw(INT TERM HUP);
-socket(my $socket, 17, 3, 0) or exit $!;
-my $code = pack("(SCCL)*", split(/ /, $filter));
-setsockopt($socket, 1, 26, pack("S x![P] P", length($code) / 8, $code)) or exit $!;
-ioctl($socket, 0x8933, my $request = pack("a16 x24", $name)) or exit $!;
-my $index = unpack("x16 i", $request);
-ioctl($socket, 0x8927, $request = pack("a16 x24", $name)) or exit $!;
-my ($kind, $address) = unpack("x16 S a6", $request);
-$kind == 1 or exit 97;
-ioctl($socket, 0x8913, $request = pack("a16 x24", $name)) or exit $!;
-unpack("x16 S", $request) & 1 or exit 100;
-my $member;
-if (@groups) { socket($member, 10, 2, 0) or exit $!; }
-for (@groups) { setsockopt($member, 41, 20, pack("H32 i", $_, $index)) or exit $!; }
-bind($socket, pack("S n i S C C x8", 17, $type, $index, 0, 0, 0)) or exit $!;
-syswrite(STDOUT, pack("n/a*", $address)) or exit 0;
-my $in = "";
-for (;;) {
-  my $ready = "";
-  vec($ready, $_, 1) = 1 for 0, fileno($socket);
-  select($ready, undef, undef, undef);
-  if (vec($ready, fileno($socket), 1)) {
-    my $from = recv($socket, my $frame, 9216, 0);
-    defined $from or exit $!;
-    if (unpack("x10 C", $from) != 3) { syswrite(STDOUT, pack("n/a*", $frame)) or exit 0; }
-  }
-  if (vec($ready, 0, 1)) {
-    sysread(STDIN, $in, 65536, length $in) or exit 0;
-    while (length $in >= 2 && length $in >= 2 + unpack("n", $in)) {
-      my $frame = unpack("n/a*", $in);
-      substr($in, 0, 2 + length $frame, "");
-      defined send($socket, $frame, 0) or $! == 105 or exit $!;
-    }
-  }
-}
-`;
-
 /** Bytes that may wait for the child; beyond them frames are dropped, as a full transmit queue would do. */
 const sendQueueBytes = 1 << 20;
 
@@ -90,7 +49,7 @@ export function openFrames(options: FrameOptions): FrameDoor {
   let own: Mac | undefined;
   let isCorked = false;
   const child = new KeptChild({
-    program,
+    program: perlProgram(packetSocket),
     args: [name, String(etherType), filter.flat().join(' '), ...groups.map((group) => group.toString('hex'))],
     hindrance: () => interfaceNameError(name),
     listen(output, opened) {

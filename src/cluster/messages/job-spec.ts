@@ -54,7 +54,7 @@ const readFields = shape({
   life: optional(whole),
   /** The job's first id, if it has been restored for another home: its checkpoints are kept under this id. */
   origin: optional(readJobId),
-  /** The job was a plain process, which is its deputy now. Its streams carry the frames of adoption/frames-script.ts. */
+  /** The job was a plain process, which is its deputy now. Its streams carry the frames of helpers/adoption/frames.pl. */
   adopted: optional(flag),
   /** mosrun --portable: the job's programs use only the instructions of every x86-64. */
   portable: optional(flag),

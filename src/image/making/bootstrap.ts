@@ -7,6 +7,10 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { FarmError, sentence, systemCode } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
+import { shellProgram } from '../../base/shell.ts';
+import checkKernel from '../../helpers/image-check-kernel.sh' with { type: 'text' };
+import mergeUsr from '../../helpers/image-merge-usr.sh' with { type: 'text' };
+import unpackKernel from '../../helpers/image-unpack-kernel.sh' with { type: 'text' };
 import { noSuchKernel } from '../boot/kernel-packages.ts';
 import { loaderPackages } from '../boot/loader-packages.ts';
 import { isSystemError, saysNoRoom } from '../failure.ts';
@@ -23,70 +27,6 @@ export const asideName = '.farm-build';
 
 /** Beginning of a line with the names of kernels, among the complaints of the hooks. */
 const kernelsMark = 'farm-kernels:';
-
-// Run by mmdebstrap before it installs anything: a kernel that does not exist is reported at once, with the names of those that do.
-const kernelHook = /* sh */ `
-export APT_CONFIG=$MMDEBSTRAP_APT_CONFIG
-: "\${kernel:?}"
-apt-cache show --no-all-versions "$kernel" 2>/dev/null | grep -q ^Package: && exit 0
-echo "${kernelsMark} $(apt-cache pkgnames linux-image- | tr '\\n' ' ')" >&2
-exit 1
-`;
-
-// Run by mmdebstrap when everything is installed, outside the chroot, with the root as $1. The kernel package is unpacked, not installed, because its scripts
-// would build an initramfs. Only lib/modules goes into the root, and not by unpacking over /lib, which is a symlink there (warewulf's known issues). One tar
-// has everything, because in a user namespace a hook can write nowhere else. Ubuntu's modules are in packages of their own: the kernel's package names one,
-// and the other has most of the drivers of network cards.
-export const hook = /* sh */ `
-set -eu
-: "\${kernel:?}" "\${base:?}"
-root=$1
-aside=$root/${asideName}
-mkdir "$aside" "$aside/debs"
-export APT_CONFIG=$MMDEBSTRAP_APT_CONFIG
-needs() { apt-cache show --no-all-versions "$1" | sed -n "s/^Depends:.*\\($2-[0-9][^ ,]*\\).*/\\1/p"; }
-image=$(needs "$kernel" linux-image)
-image=\${image:-$kernel}
-modules=$(needs "$image" linux-modules)
-extra=\${modules:+linux-modules-extra-\${modules#linux-modules-}}
-[ -z "$extra" ] || apt-cache show "$extra" >/dev/null 2>&1 || extra=
-cd "$aside/debs"
-# shellcheck disable=SC2086,SC2154 # lists of packages; $loaders is set in front of this program
-apt-get download -qq "$image" $modules $extra busybox-static $loaders >&2
-for deb in *.deb; do
-  name=$(dpkg-deb --field "$deb" Package)
-  case $name in linux-*) part=kernel ;; busybox-*) part=busybox ;; *) part=$name ;; esac
-  dpkg-deb --extract "$deb" "$aside/$part"
-  echo "$part $name $(dpkg-deb --field "$deb" Version)" >>"$aside/packages"
-done
-rm -r "$aside/debs"
-if [ "$base" = busybox ]; then # dpkg has no record of what is unpacked only
-  for doc in "$root"/usr/share/doc/*/; do
-    [ -d "$doc" ] || continue
-    name=$(basename "$doc")
-    version=$(apt-cache show --no-all-versions "$name" 2>/dev/null | sed -n 's/^Version: //p')
-    [ -z "$version" ] || echo "root $name $version" >>"$aside/packages"
-  done
-fi
-for modules in "$aside"/kernel/lib/modules/* "$aside"/kernel/usr/lib/modules/*; do
-  [ -d "$modules" ] || continue
-  release=\${modules##*/}
-  mkdir -p "$root/usr/lib/modules/$release" # where linux-headers-* has put links
-  find "$modules" -mindepth 1 -maxdepth 1 -exec mv -t "$root/usr/lib/modules/$release" {} +
-  if [ "$base" = packages ]; then chroot "$root" depmod "$release"; else depmod --basedir "$root" "$release"; fi
-  echo "$release" >"$aside/release"
-done
-rm -rf "$root/etc/ssh/"ssh_host_*_key* "$root/var/lib/systemd/random-seed"
-if [ -e "$root/etc/dpkg/dpkg.cfg.d/99mmdebstrap" ]; then sed -i /^force-unsafe-io$/d "$root/etc/dpkg/dpkg.cfg.d/99mmdebstrap"; fi # that was for the build
-`;
-
-// Run for `base: busybox`: files that packages have in /bin and /lib go to /usr, as on every Debian since 12.
-const mergedUsr = /* sh */ `
-for name in bin sbin lib lib64; do
-  mkdir -p "$1/usr/$name"
-  ln -s "usr/$name" "$1/$name"
-done
-`;
 
 /** Lines of mmdebstrap about itself, not about the progress. */
 const uninteresting = /tempdir|signed-by|chosen format|chroot architecture|running --customize-hook|^(done|success)/;
@@ -195,6 +135,7 @@ const quotedLines = 8;
 function bootstrapArguments(recipe: Recipe, mode: 'root' | 'unshare'): string[] {
   const { base, distribution, suite, kernel } = recipe;
   const mirror = recipe.mirror ?? hostMirror(distribution, hostSources());
+  const loaders = loaderPackages(distribution).join(' ');
   return [
     `--mode=${mode}`,
     `--variant=${base === 'busybox' ? 'extract' : 'minbase'}`,
@@ -206,10 +147,10 @@ function bootstrapArguments(recipe: Recipe, mode: 'root' | 'unshare'): string[] 
     '--dpkgopt=force-unsafe-io', // an interrupted build leaves nothing behind, so dpkg need not wait for the disk after each file
     ...recipe.exclude.map((pattern) => `--dpkgopt=path-exclude=${pattern}`),
     ...localeArguments(recipe),
-    ...(base === 'busybox' ? [`--setup-hook=${mergedUsr}`] : []),
-    `--extract-hook=kernel='${kernel}'\n${kernelHook}`,
+    ...(base === 'busybox' ? [`--setup-hook=${shellProgram(mergeUsr)}`] : []),
+    `--extract-hook=${shellProgram(checkKernel, { kernel, marker: kernelsMark })}`,
     // mmdebstrap runs no customize hooks if nothing is installed.
-    `--${base === 'busybox' ? 'extract' : 'customize'}-hook=kernel='${kernel}'\nbase=${base}\nloaders='${loaderPackages(distribution).join(' ')}'\n${hook}`,
+    `--${base === 'busybox' ? 'extract' : 'customize'}-hook=${shellProgram(unpackKernel, { kernel, base, loaders, aside_name: asideName })}`,
     suite,
     '-',
     ...sourceLines(distribution, suite, mirror, recipe.components, recipe.security),

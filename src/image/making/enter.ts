@@ -6,6 +6,9 @@ import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { FarmError } from '../../base/errors.ts';
+import { shellProgram } from '../../base/shell.ts';
+import enterImage from '../../helpers/image-enter.sh' with { type: 'text' };
+import packImage from '../../helpers/image-pack.sh' with { type: 'text' };
 import { readProgramTar } from '../root/root-source.ts';
 
 /** A place where commands run on one version, one after the other. */
@@ -31,78 +34,8 @@ const job = /* sh */ `set -m; setpriv ${mortal.join(' ')} "$@"`;
 /** Characters of an error that are kept: a line or two of mount(8). */
 const toldMax = 2000;
 
-/** Mounts the image. Its paths are relative, because those in the options of a mount may have no comma and no colon. */
-const mountRoot = `
-set -eu
-cd "$1"
-mount -t squashfs -o ro,loop "$2" below
-`;
-
-// Files that the server lends are in a layer of their own between image and changes: the addresses of name servers, and a policy-rc.d, which tells the
-// scripts of packages to start no service (invoke-rc.d(8)). The layer has a directory only where the image has the same one. The shell stays process 1, which
-// gets no Ctrl-C, and returns the command's status. Descriptor 3 gets errors before the command, or the mark.
+/** What image-enter.sh writes once the image is mounted. */
 const enteredMark = 'farm-image-entered';
-const enter = /* sh */ `
-exec 4>&2 2>&3
-${mountRoot}
-image=$3
-shift 3
-layers=below
-lend() {
-  [ -d "below/$1" ] && [ ! -L "below/$1" ] && [ ! -L "below/\${1%%/*}" ] || return 0
-  mkdir -p "lent/$1"
-  for directory in "\${1%%/*}" "$1"; do
-    chown --reference="below/$directory" "lent/$directory"
-    chmod --reference="below/$directory" "lent/$directory"
-    touch --reference="below/$directory" "lent/$directory"
-  done
-  layers=lent:below
-}
-if [ ! -d lent ]; then
-  mkdir lent
-  chmod --reference=below lent
-  touch --reference=below lent
-  lend etc
-  [ ! -d lent/etc ] || { cp -L /etc/resolv.conf lent/etc/resolv.conf && chmod 0644 lent/etc/resolv.conf; } || rm -f lent/etc/resolv.conf
-  lend usr/sbin
-  [ ! -d lent/usr/sbin ] || { printf '#!/bin/sh\\nexit 101\\n' >lent/usr/sbin/policy-rc.d; chmod 0755 lent/usr/sbin/policy-rc.d; }
-else
-  layers=lent:below
-fi
-mount -t overlay -o "lowerdir=$layers,upperdir=upper,workdir=scratch" overlay root
-on() { [ -d "root/$1" ] && shift && mount "$@"; }
-on proc -t proc -o nosuid,nodev,noexec proc root/proc || true
-on sys -t sysfs -o ro,nosuid,nodev,noexec sysfs root/sys || true
-on run -t tmpfs -o nosuid,nodev,mode=0755 tmpfs root/run || true
-on tmp -t tmpfs -o nosuid,nodev,mode=1777 tmpfs root/tmp || true
-if on dev -t tmpfs -o nosuid,mode=0755 tmpfs root/dev; then
-  for device in null full zero random urandom tty; do
-    : >"root/dev/$device"
-    mount --bind "/dev/$device" "root/dev/$device"
-  done
-  mkdir root/dev/pts root/dev/shm
-  mount -t devpts -o newinstance,ptmxmode=0666,mode=0620,gid=5 devpts root/dev/pts
-  mount -t tmpfs -o nosuid,nodev,mode=1777 tmpfs root/dev/shm
-  ln -s pts/ptmx root/dev/ptmx
-  ln -s /proc/self/fd root/dev/fd
-  for stream in stdin:0 stdout:1 stderr:2; do ln -s "/proc/self/fd/\${stream#*:}" "root/dev/\${stream%:*}"; done
-  if terminal=$(tty); then : >root/dev/console; mount --bind "$terminal" root/dev/console; fi
-fi
-echo "$image" >/proc/sys/kernel/hostname
-echo ${enteredMark} >&3
-exec 2>&4 3>&- 4>&-
-set +e
-chroot root "$@"
-exit $?
-`;
-
-// Writes a tar of the changed root, without the files that apt has fetched, as in a build.
-const pack = /* sh */ `
-${mountRoot}
-mount -t overlay -o lowerdir=below,upperdir=upper,workdir=scratch overlay root
-exec tar --create --format=pax --sort=name --numeric-owner --xattrs '--xattrs-include=*' --acls --clamp-mtime --mtime="@$3" \\
-  '--exclude=./var/lib/apt/lists/*_*' '--exclude=./var/cache/apt/*.bin' '--exclude=./var/cache/apt/archives/*.deb' --directory root .
-`;
 
 /** Makes the place in `work`, which must not exist yet. Throws `image.privilege`, `image.no-ram-root`. */
 export function openInside(image: string, versionDirectory: string, work: string): Inside {
@@ -132,7 +65,8 @@ export function requireRoot(): void {
  * exit status, or 128 and more for the number of a signal. Throws `image.enter` if the command could not be started, or the signal's reason.
  */
 export async function runInside(inside: Inside, command: readonly string[], signal: AbortSignal): Promise<number> {
-  const program = ['unshare', ...namespaces, 'sh', '-c', enter, 'farm-image', inside.work, inside.squashfs, inside.image, ...command];
+  const script = shellProgram(enterImage, { marker: enteredMark });
+  const program = ['unshare', ...namespaces, 'sh', '-c', script, 'farm-image', inside.work, inside.squashfs, inside.image, ...command];
   const child = spawn('setpriv', [...mortal, ...(process.stdin.isTTY ? ['sh', '-c', job, 'farm-job', ...program] : program)], {
     stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
     env: environment(inside.image),
@@ -179,6 +113,6 @@ export function hasChanges({ work }: Inside): boolean {
 
 /** Hands the changed root to `consume`, as a tar in which no time is later than `epoch`. Throws `program.failed`. */
 export async function readChanged<T>(inside: Inside, epoch: number, signal: AbortSignal, consume: (tar: Readable) => Promise<T>): Promise<T> {
-  const args = [...namespaces, 'sh', '-c', pack, 'farm-image', inside.work, inside.squashfs, String(epoch)];
+  const args = [...namespaces, 'sh', '-c', shellProgram(packImage), 'farm-image', inside.work, inside.squashfs, String(epoch)];
   return readProgramTar('unshare', args, inside.image, signal, consume);
 }

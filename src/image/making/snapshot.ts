@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { sentence } from '../../base/errors.ts';
 import { openToAll } from '../../base/owner.ts';
 import { run } from '../../base/processes.ts';
+import { shellProgram } from '../../base/shell.ts';
+import buildSnapshot from '../../helpers/agent-snapshot.sh' with { type: 'text' };
 import { removeTree } from '../publish.ts';
 
 export interface AgentProgram {
@@ -17,19 +19,6 @@ export interface AgentProgram {
 /** Time that Node.js may take, in milliseconds. It needs two seconds. */
 const patience = 60_000;
 
-// Without code cache, the snapshot starts on every x86-64 processor. The work directory stands in for /tmp of the image, so that nothing is written there.
-const make = /* sh */ `
-set -eu
-mount --bind "$2" "$1/tmp"
-root=$1
-node() { chroot "$root" /usr/bin/env -i /usr/bin/node "$@"; }
-case $(node --version) in
-  v?.* | v1?.* | v20.?.* | v20.1[0-5].*) echo 'its Node.js is older than 20.16' >&2 && exit 1 ;;
-esac
-node --snapshot-blob /tmp/snapshot --build-snapshot-config /tmp/config.json
-node --snapshot-blob /tmp/snapshot farm-agent.mjs --version
-`;
-
 /**
  * Makes the snapshot in `building`, whose root is complete. Returns the reason if there can be none: nodes then start the plain program. An image without
  * Node.js needs none. Throws the signal's reason.
@@ -41,10 +30,11 @@ export async function makeSnapshot(building: string, { script, name }: AgentProg
   mkdirSync(work);
   try {
     copyFileSync(script, join(work, 'agent.cjs'));
+    // Without a code cache, the snapshot starts on every x86-64 CPU.
     writeFileSync(join(work, 'config.json'), JSON.stringify({ builder: '/tmp/agent.cjs', withoutCodeCache: true }));
     const user = process.geteuid?.() === 0 ? [] : ['--user', '--map-root-user'];
     const apart = [...user, '--mount', '--net', '--ipc', '--uts', '--pid', '--fork', '--kill-child'];
-    await run('unshare', [...apart, 'sh', '-c', make, 'farm-snapshot', root, work], {
+    await run('unshare', [...apart, 'sh', '-c', shellProgram(buildSnapshot), 'farm-snapshot', root, work], {
       signal: AbortSignal.any([signal, AbortSignal.timeout(patience)]),
       killSignal: 'SIGKILL', // unshare(1) takes no other while it waits
     });

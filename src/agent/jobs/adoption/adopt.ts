@@ -7,10 +7,16 @@ import { join } from 'node:path';
 import { FarmError, ifGone, sentence } from '../../../base/errors.ts';
 import { readJson, signed, text, whole } from '../../../base/fields.ts';
 import type { Log } from '../../../base/log.ts';
+import { perlProgram } from '../../../base/perl.ts';
 import { run } from '../../../base/processes.ts';
 import { isJobId, type JobId } from '../../../cluster/job-id.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import { optional, shape } from '../../../cluster/messages/shapes.ts';
+import deputyScript from '../../../helpers/adoption/deputy.pl' with { type: 'text' };
+import framesScript from '../../../helpers/adoption/frames.pl' with { type: 'text' };
+import freezeScript from '../../../helpers/adoption/freeze.sh' with { type: 'text' };
+import injectScript from '../../../helpers/adoption/inject.pl' with { type: 'text' };
+import relayScript from '../../../helpers/adoption/relay.pl' with { type: 'text' };
 import { cgroupOf, dumperOf, holders, type Place, type Places, systemPath } from '../criu/body.ts';
 import { Cgroup } from '../criu/cgroup.ts';
 import { commonOptions } from '../criu/criu.ts';
@@ -29,12 +35,9 @@ import { deputyOf } from '../home/specification.ts';
 import { replaceFile } from '../job/kept-file.ts';
 import type { RunningJob } from '../job/types.ts';
 import { type Channel, channelWord } from './channels.ts';
-import { deputyScript } from './deputy-script.ts';
 import { cgroupsTop, holdTree, releaseTree } from './holding.ts';
 import { commonNice, hurriedNice, renice } from './hurrying.ts';
-import { injectScript } from './inject-script.ts';
 import { numbersIn, treeOf } from './plain-process.ts';
-import { relayScript, standingScript } from './relay-script.ts';
 import { checkTree, survey } from './survey.ts';
 
 export interface AdoptOptions {
@@ -88,7 +91,7 @@ export async function adopt(spec: JobSpec, start: number, copied: () => void, op
   const replace = async ({ directory, cgroup }: Place): Promise<void> => {
     copied();
     const deputy = ['/usr/bin/perl', scriptIn(options.deputies), options.deputies, String(nice ?? ''), ...channels.map(channelWord)];
-    const words = ['-e', injectScript, '--', String(pid), origin, join(directory, doneName), channels.map(({ fd }) => fd).join(','), ...deputy];
+    const words = ['-e', perlProgram(injectScript), '--', String(pid), origin, join(directory, doneName), channels.map(({ fd }) => fd).join(','), ...deputy];
     await apart(helpersOf(places, spec.id), 'perl', words).catch((error: unknown) => {
       throw new FarmError('process.immovable', `no deputy can take its place: ${sentence(error).split('\n').at(-1)?.trim()}`, 'say it again', error);
     });
@@ -119,7 +122,7 @@ async function apart(group: Cgroup, program: string, args: readonly string[]): P
 
 /** Makes all files that the deputy needs, so that nothing can fail once it has taken the program's place. */
 async function makeDeputyFiles(deputies: string, { deputy, uid, gid, id }: JobSpec): Promise<void> {
-  await writeFile(`${scriptIn(deputies)}.${id}`, deputyScript, { mode: 0o644 });
+  await writeFile(`${scriptIn(deputies)}.${id}`, perlProgram(framesScript + deputyScript), { mode: 0o644 });
   await rename(`${scriptIn(deputies)}.${id}`, scriptIn(deputies));
   const directory = join(deputies, `new.${deputy}`);
   await rm(directory, { recursive: true, force: true });
@@ -147,7 +150,7 @@ interface Dumped extends Pick<Beginning, 'heir'> {
 
 /** Starts the job's first process, the relay, which restores the program. Returns the relay's pid; all of the job stands frozen. */
 async function restore(places: Places, spec: JobSpec, place: Place, ends: Ends, { images, channels, heir }: Dumped): Promise<number> {
-  await writeFile(join(images, 'standing'), standingScript, { mode: 0o700 });
+  await writeFile(join(images, 'standing'), freezeScript, { mode: 0o700 });
   const { path } = place.cgroup;
   const cgroupFiles = [join(path, 'cgroup.procs'), join(path, 'cgroup.freeze'), join(places.cgroups, holders, 'cgroup.procs')];
   const fds = [openSync(images, 'r'), ...cgroupFiles.map((file) => openSync(file, constants.O_WRONLY))];
@@ -159,7 +162,7 @@ async function restore(places: Places, spec: JobSpec, place: Place, ends: Ends, 
   ];
   try {
     const main = /* sh */ 'exec perl -e "$FARM_RELAY" -- "$@"';
-    const first = await launch(places, spec, place, ends, { main, words, environment: { FARM_RELAY: relayScript }, fds, heir });
+    const first = await launch(places, spec, place, ends, { main, words, environment: { FARM_RELAY: perlProgram(framesScript + relayScript) }, fds, heir });
     await checkSameFiles(images, place.cgroup.pids());
     await place.cgroup.take(first);
     return first;

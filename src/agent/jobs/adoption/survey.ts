@@ -5,20 +5,14 @@ import { readFile, readlink, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { FarmError, systemCode } from '../../../base/errors.ts';
+import { perlProgram } from '../../../base/perl.ts';
 import { run } from '../../../base/processes.ts';
+import sameFileScript from '../../../helpers/adoption/same-file.pl' with { type: 'text' };
 import type { Cgroup } from '../criu/cgroup.ts';
 import { statOf, textNow } from '../criu/processes.ts';
 import { type Channel, channelsOf, type Surveyed } from './channels.ts';
 import { agentProcess, childrenOf, type Descriptor, describe, linksOf, numbersIn, type PlainProcess, readTree } from './plain-process.ts';
 import { isTerminal, memoryRefusals, refusalsOf } from './refusals.ts';
-
-/** Reads lines of two pids and two descriptors, and prints 1 for each pair that has one description: kcmp(2), on x86-64. */
-const compareScript = /* perl */ `while (<STDIN>) {
-  my @numbers = map { $_ + 0 } split;
-  my $order = syscall(312, @numbers[0, 1], 0, @numbers[2, 3]);
-  die "kcmp: $!\\n" if $order < 0 && $! != 3 && $! != 9;
-  print $order == 0 ? 1 : 0;
-}`;
 
 /** Most descriptors of a tree that are compared, each with all others of its file. */
 const descriptorsMax = 1000;
@@ -98,7 +92,7 @@ async function compared(own: readonly Typed[], others: readonly Descriptor[]): P
   const line = (one: Descriptor, other: Descriptor): string => `${one.pid} ${other.pid} ${one.fd} ${other.fd}\n`;
   const positioned = own.filter((each) => isShareable(each) && each.type !== 'pipe');
   const lines = positioned.flatMap((one) => ofFile(one, [...own, ...others]).flatMap((other) => (other === one ? [] : [line(one, other)])));
-  const answers = lines.length === 0 ? '' : String(await run('perl', ['-e', compareScript], { input: lines.join('') }));
+  const answers = lines.length === 0 ? '' : String(await run('perl', ['-e', perlProgram(sameFileScript)], { input: lines.join('') }));
   const equal = new Set(lines.filter((_, index) => answers[index] === '1'));
   return own.map((one) => {
     const { pid, fd } = ofFile(one, own).find((other) => other === one || equal.has(line(one, other))) ?? one;

@@ -7,7 +7,11 @@ import { Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { FarmError, sentence, systemCode } from '../../../base/errors.ts';
+import { shellProgram } from '../../../base/shell.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
+import criuDump from '../../../helpers/criu-dump.sh' with { type: 'text' };
+import criuFreeze from '../../../helpers/criu-freeze.sh' with { type: 'text' };
+import criuRestore from '../../../helpers/criu-restore.sh' with { type: 'text' };
 import { first, setWeight } from '../../machine/precedence.ts';
 import type { TakePages } from '../job/types.ts';
 import { dumperOf, holders, mountSources, type Places, systemPath } from './body.ts';
@@ -78,7 +82,7 @@ export async function startDumper(kind: 'pre-dump' | 'dump', body: Body, { direc
   const group = dumperOf(body);
   await group.make();
   setWeight(dirname(group.path), first);
-  const words = ['-c', dumpScript, 'farm-dump', group.path, ...args, '-o', 'criu.log'];
+  const words = ['-c', shellProgram(criuDump), 'farm-dump', group.path, ...args, '-o', 'criu.log'];
   const { child, ended } = startCriu('sh', words, ['pipe', 'pipe', 'pipe', pages === undefined ? 'ignore' : 'pipe']);
   const end = async (): Promise<void> => {
     await group.kill();
@@ -109,12 +113,6 @@ function socketOf({ stdio }: ChildProcess): Socket {
   return socket.on('error', () => {}); // criu's exit status and log say more
 }
 
-/** Enters the cgroup $1, in which criu outlives the agent. Writes a line when it is there, and starts criu when it reads a line. */
-const dumpScript = /* sh */ `echo 0 > "$1/cgroup.procs"
-shift
-echo
-read -r _ && exec criu "$@"`;
-
 export interface RestorerOptions {
   readonly places: Places;
   readonly spec: JobSpec;
@@ -138,34 +136,8 @@ export interface Restorer {
   dismiss(): Promise<unknown>;
 }
 
-/**
- * Enters the job's cgroup $1, and binds the root $2 to the directory $3, in a mount namespace of its own, with which the bind ends. Writes a line, and then
- * waits for two lines that are known only when the job stands: the directory of the images, and more options for criu, none of which contains a blank. Ends
- * with the agent.
- */
-const restoreScript = /* sh */ `set -ef
-echo 0 > "$1/cgroup.procs"
-mount --bind "$2" "$3"
-shift 3
-echo
-IFS= read -r images
-read -r words
-# shellcheck disable=SC2086 # a list of options
-exec criu restore "$@" -D "$images" $words`;
-
 /** Form of a pipe's name in criu's images. The names come from another node, and become options of criu. */
 const pipeForm = /^pipe:\[\d+\]$/;
-
-/**
- * Returns the script that criu runs at each step of a restore. At the last moment at which criu holds all processes, the script takes criu and itself out of
- * the job's cgroup, and freezes the cgroup; so the job stands when criu lets it go.
- */
-function standing(cgroup: string, others: string): string {
-  return /* sh */ `#!/bin/sh
-[ "$CRTOOLS_SCRIPT_ACTION" = pre-resume ] || exit 0
-echo $PPID > '${others}/cgroup.procs' && echo 0 > '${others}/cgroup.procs' && echo 1 > '${cgroup}/cgroup.freeze'
-`;
-}
 
 /**
  * Makes the directories over which mounts are bound. If a job was restored for another home, that home may lack a directory that was mounted at the first
@@ -191,7 +163,8 @@ export async function startRestorer({ places, spec, directory, cgroup, heir, end
   if (root === '/') await makeMountPoints(mountSources(places, spec, root));
   const at = join(directory, 'root');
   const action = join(directory, 'standing');
-  await writeFile(action, standing(cgroup, join(places.cgroups, holders)), { mode: 0o700 });
+  const actionScript = shellProgram(criuFreeze, { cgroup, others: join(places.cgroups, holders) });
+  await writeFile(action, `#!/bin/sh\n${actionScript}`, { mode: 0o700 });
   // The agents have compared the instructions that the job can use (job/versions.ts). criu would also refuse registers that it never touches.
   const args = [
     ...commonOptions,
@@ -206,7 +179,7 @@ export async function startRestorer({ places, spec, directory, cgroup, heir, end
     action,
   ];
   const fds = [ends.input, ends.output, ends.status, ends.errors].filter((fd) => fd !== undefined);
-  const words = ['--mount', '--propagation', 'private', 'sh', '-c', restoreScript, 'farm-restore', cgroup, root, at, ...args];
+  const words = ['--mount', '--propagation', 'private', 'sh', '-c', shellProgram(criuRestore), 'farm-restore', cgroup, root, at, ...args];
   const { child, ended } = startCriu('unshare', words, ['pipe', 'pipe', 'pipe', ...fds]);
   child.stdin?.on('error', () => {}); // the exit status says more
   await ready(child, ended); // until then the process may be outside of the cgroup, and would not end with it

@@ -6,36 +6,11 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, constants, openSync, readlinkSync } from 'node:fs';
 import { FarmError, systemCode } from '../../../base/errors.ts';
+import { perlProgram } from '../../../base/perl.ts';
+import pipeHolder from '../../../helpers/pipe-holder.pl' with { type: 'text' };
 import { reopen } from '../streams/pipes.ts';
 import { spawned, systemPath } from './body.ts';
 import type { PipeNames } from './job-record.ts';
-
-/**
- * Descriptor 3 writes the job's input, 4 and 5 read its output, and from 6 comes the exit status, which the holder writes into the directory that is its first
- * argument. The second is the cgroup of the holders. It writes a line when the pipes are there, and goes on when the agent, which has opened them, closes its
- * input. USR1 ends the job's input; USR2 and HUP say that nobody reads 4 and 5 any more. Perl runs a handler only between two statements, so no wait is without
- * end. The holder stays until the agent ends it, because there may be output that nobody has read.
- */
-const holderScript = /* perl */ String.raw`my ($directory, $cgroup) = @ARGV;
-pipe(my $reader, my $writer) or die "pipe: $!\n";
-close $reader;
-open(my $input, ">&", $writer) or die "dup: $!\n";
-close $writer;
-my ($output, $errors, $status) = map { pipe(my $reader, my $writer) or die "pipe: $!\n"; close $writer; $reader } 1 .. 3;
-fileno($input) == 3 && fileno($status) == 6 or die "its descriptors have other numbers\n";
-@SIG{"USR1", "USR2", "HUP"} = map { my $pipe = $_; sub { close $pipe } } $input, $output, $errors;
-syswrite STDOUT, "\n";
-open(my $group, ">", "$cgroup/cgroup.procs");
-syswrite $group, "0";
-close $group;
-<STDIN>;
-vec(my $wanted, 6, 1) = 1;
-1 until select(my $ready = $wanted, undef, undef, 5) > 0;
-my $line = <$status>;
-open(my $file, ">", "$directory/status");
-syswrite $file, $line =~ /\n/ ? $line : "137\n";
-close $file;
-sleep 5 while 1;`;
 
 /** Descriptors of the pipes in the holder. */
 const held = { input: 3, output: 4, errors: 5, status: 6 } as const;
@@ -74,7 +49,7 @@ export interface Held {
 
 /** Starts the holder of the job in `directory`. `separate`: errors have a pipe of their own. Throws `FarmError` `job.pipes`, and nothing is left then. */
 export async function startHolder(directory: string, cgroup: string, separate: boolean): Promise<Held> {
-  const child = spawn('perl', ['-e', holderScript, '--', directory, cgroup], {
+  const child = spawn('perl', ['-e', perlProgram(pipeHolder), '--', directory, cgroup], {
     stdio: ['pipe', 'pipe', 'ignore'],
     detached: true,
     env: { PATH: systemPath, FARM_JOB: directory },

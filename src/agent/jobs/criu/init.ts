@@ -1,125 +1,27 @@
-// The scripts around a job's program: its first process, and the program's start. Pure text.
+// Builds the command lines that start a job's init process and the user's program.
 import { FarmError } from '../../../base/errors.ts';
+import { perlArchitectures, perlProgram } from '../../../base/perl.ts';
+import { quoted } from '../../../base/shell.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
+import jobInit from '../../../helpers/job-init.pl' with { type: 'text' };
+import jobUser from '../../../helpers/job-user.pl' with { type: 'text' };
 import { hurried } from '../../machine/precedence.ts';
 import { terminalWords } from './terminal.ts';
 
-/** Quotes any text as one word of sh(1). */
-export function quoted(text: string): string {
-  return `'${text.replaceAll("'", "'\\''")}'`;
-}
-
-/**
- * Numbers of system calls, for which Perl's base has no names: asm/unistd.h, for the machines that Debian calls amd64, i386 and arm64. Each program
- * that starts, and each module that Perl loads, would take a tenth of a second on an old machine; so two short scripts do all the work, and load nothing.
- */
-const callNumbers: Readonly<Record<string, readonly number[]>> = {
-  x64: [272, 165, 155, 166, 112, 302, 116, 119, 117],
-  ia32: [310, 21, 217, 52, 66, 340, 206, 210, 208],
-  arm64: [97, 40, 41, 39, 157, 261, 159, 149, 147],
-};
-const calls = /* perl */ 'my ($unshare, $mount, $pivot, $unmount, $session, $limit, $groups, $gids, $uids) = split /,/, shift;';
-
-/** Returns the first argument of both Perl programs. Throws `FarmError` `job.start`. */
-export function callsWord(): string {
-  const numbers = callNumbers[process.arch];
-  if (numbers === undefined) throw new FarmError('job.start', `jobs cannot be started on a processor of the kind ${process.arch}`);
-  return numbers.join();
+/** Returns the arguments of perl(1) that begin a job's init process. Throws `FarmError` `job.start`. */
+export function initArguments(): readonly string[] {
+  if (!perlArchitectures.includes(process.arch)) throw new FarmError('job.start', `jobs cannot be started on a processor of the kind ${process.arch}`);
+  return ['-e', perlProgram(jobInit), '--', String(hurried)];
 }
 
 /** The working directory of a job's first process. The agent measures this tmpfs through /proc/PID/cwd: a path in the job's root would wait for the home. */
 export const sharedMemory = '/dev/shm';
-
-/**
- * Script that makes a job's first process, in new namespaces for pids, mounts, IPC, host name and time, and gives it the view of its home node. Arguments: the
- * numbers of the calls, the job's cgroup, the home's root as this node sees it, the directory to which that root is bound, the host name, the node's /dev for
- * jobs, and the number of mounts; then the source and the target of each mount, and the words that lead to the user's program. The script writes to descriptor
- * 4, to the agent: the pid of the first process, complaints, and `ready` when all is done. The program begins when the agent answers. Descriptor 3 is the pipe
- * for the exit status. The job's programs cannot reach it by /proc/1, which belongs to root.
- */
-export const initScript: string = /* perl */ String.raw`$^F = 9;
-${calls}
-open(my $errors, ">&=", 4) or exit 1;
-sub give_up { syswrite $errors, "$_[0]\n"; exit 1 }
-my ($cgroup, $root, $at, $name, $dev, $count, @words) = @ARGV;
-my ($ro, $nosuid, $nodev, $noexec, $bind, $recursive, $private, $detach) = (1, 2, 4, 8, 1 << 12, 1 << 14, 1 << 18, 2);
-sub mount_at {
-  my ($source, $target, $kind, $flags, $data) = map { "$_" } @_;
-  syscall($mount, $source, $target, $kind, $flags + 0, $data) == 0 or give_up("mount $source at $target: $!");
-}
-sub put_into {
-  my ($path, $text) = @_;
-  open(my $file, ">", $path) or give_up("$path: $!");
-  syswrite($file, $text) or give_up("$path: $!");
-}
-syscall($unshare, 0x20000000 | 0x20000 | 0x8000000 | 0x4000000 | 0x80) == 0 or give_up("unshare: $!");
-mount_at("none", "/", "none", $recursive | $private, "");
-exit 0 if fork // give_up("fork: $!");
-syswrite $errors, "first " . readlink("/proc/self") . "\n";
-syscall($session) != -1 or give_up("setsid: $!");
-if (open(my $precedence, ">", "/proc/self/autogroup")) { syswrite $precedence, "${hurried}"; close $precedence }
-put_into("$cgroup/cgroup.procs", "0");
-$root =~ s{/$}{};
-mount_at("$root/", $at, "none", $bind, "");
-chdir $at or give_up("$at: $!");
-mount_at("proc", "proc", "proc", $nosuid | $nodev | $noexec, "");
-put_into("proc/sys/kernel/hostname", $name);
-mount_at($dev, "dev", "none", $bind, "");
-mount_at("devpts", "dev/pts", "devpts", $nosuid | $noexec, "newinstance,ptmxmode=0666,mode=0620,gid=5");
-mount_at("shm", "dev/shm", "tmpfs", $nosuid | $nodev, "mode=1777");
-mount_at("mqueue", "dev/mqueue", "mqueue", $nosuid | $nodev | $noexec, "");
-mount_at(shift @words, "." . shift @words, "none", $bind, "") while $count-- > 0;
-mount_at("sysfs", "sys", "sysfs", $ro | $nosuid | $nodev | $noexec, "");
-my $here = ".";
-syscall($pivot, $here, $here) == 0 or give_up("pivot_root: $!");
-syscall($unmount, $here, $detach) == 0 or give_up("umount of the node's root: $!");
-chdir "${sharedMemory}" or give_up("${sharedMemory}: $!");
-exec {"/bin/sh"} "sh", "-c", $ENV{FARM_MAIN}, "farm-job", @words or give_up("/bin/sh: $!");`;
-
-/**
- * Script with which the first process goes on, inside of the job's root. It takes the name by which mosrun knows it, runs the program, waits for all processes
- * that the program leaves behind, and writes the exit status. The program runs in a subshell, not in the background, where it would ignore SIGINT (POSIX 2.11).
- */
-export const mainScript: string = /* sh */ `exec 5>&2 2>&4
-unset FARM_MAIN
-echo 0 > /proc/self/oom_score_adj
-echo farm-job > /proc/self/comm
-echo ready >&4
-read -r _ <&4
-exec 2>/dev/null 4>&-
-(
-  exec 2>&5 3>&- 5>&-
-  exec "$@"
-)
-status=$?
-exec 0</dev/null 1>/dev/null 5>&-
-while set -- /proc/[0-9]*; [ $# -gt 1 ]; do sleep 1; done
-echo $status >&3`;
 
 /** Variables that mean more to dash than to other programs: dash would change or refuse them. */
 const special = new Set(['OPTIND', 'LINENO', 'PPID', 'IFS', 'PS1', 'PS2', 'PS4', 'ENV']);
 
 /** Limits by their names in prlimit(1), in the order of their numbers: asm-generic/resource.h. */
 const resources = 'cpu fsize data stack core rss nproc nofile memlock as locks sigpending msgqueue nice rtprio rttime'.split(' ');
-
-/**
- * Gives the process its niceness, its limits and its user, and runs the rest of the arguments. It gets a process group of its own, in a session that goes on
- * above it: otherwise Ctrl-Z would not stop the program.
- */
-const userScript = /* perl */ String.raw`${calls}
-my ($niceness, $limits, $uid, $gid, $further, @words) = @ARGV;
-sub give_up { print STDERR "mosrun: $_[0]: $!\n"; exit 126 }
-setpgrp;
-setpriority(0, 0, $niceness) or print STDERR "mosrun: the job cannot have the niceness $niceness: $!\n";
-for (split / /, $limits) {
-  my ($name, $number, @bounds) = split /,/;
-  my $both = pack("q2", @bounds);
-  syscall($limit, 0, $number + 0, $both, 0) == 0 or give_up("the limit $name cannot be set");
-}
-my @further = split /,/, $further;
-my $list = pack("I*", @further);
-syscall($groups, scalar @further, $list) == 0 && syscall($gids, ($gid + 0) x 3) == 0 && syscall($uids, ($uid + 0) x 3) == 0 or give_up("user $uid");
-exec {$words[0]} @words or give_up($words[0]);`;
 
 /** Returns the commands between the first process and the user's program: limits, niceness, identity and terminal. */
 export function leadingWords(spec: JobSpec): readonly string[] {
@@ -128,7 +30,7 @@ export function leadingWords(spec: JobSpec): readonly string[] {
     return [resource, resources.indexOf(resource), soft, hard].join();
   });
   return [
-    ...['perl', '-e', userScript, '--', callsWord(), String(spec.niceness), limits.join(' '), String(spec.uid), String(spec.gid), spec.groups.join()],
+    ...['perl', '-e', perlProgram(jobUser), '--', String(spec.niceness), limits.join(' '), String(spec.uid), String(spec.gid), spec.groups.join()],
     ...(spec.streams === 'terminal' ? terminalWords(spec.args, spec.window) : []),
   ];
 }

@@ -3,12 +3,14 @@ import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { Readable, Writable } from 'node:stream';
 import { FarmError } from '../../../base/errors.ts';
+import { shellProgram } from '../../../base/shell.ts';
 import { portableTunables } from '../../../cluster/instructions.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
+import jobMain from '../../../helpers/job-main.sh' with { type: 'text' };
 import { equal, hurried, setPrecedence } from '../../machine/precedence.ts';
 import { mountSources, type Place, type Places, spawned, systemPath } from './body.ts';
 import type { Ends } from './holder.ts';
-import { callsWord, initScript, leadingWords, mainScript, scriptEnvironment, startScript } from './init.ts';
+import { initArguments, leadingWords, scriptEnvironment, startScript } from './init.ts';
 
 const complaintLength = 2000;
 
@@ -27,13 +29,13 @@ export interface Beginning {
 /** Returns the beginning of a job that starts its program anew. */
 export function freshBeginning(spec: JobSpec): Beginning {
   const { environment, shell } = scriptEnvironment(startScript(spec));
-  return { main: mainScript, words: [...leadingWords(spec), ...shell], environment, fds: [] };
+  return { main: shellProgram(jobMain), words: [...leadingWords(spec), ...shell], environment, fds: [] };
 }
 
 /** Returns the process id of the first process. Throws FarmError `job.start`; only processes in the job's cgroup can be left then. */
 export async function launch(places: Places, spec: JobSpec, { directory, cgroup }: Place, ends: Ends, beginning: Beginning): Promise<number> {
   const root = await places.rootOf(spec.home, beginning.heir);
-  const init = ['-e', initScript, '--', callsWord(), cgroup.path, root, join(directory, 'root'), spec.hostname, places.devices, String(spec.mounts.length)];
+  const init = [...initArguments(), cgroup.path, root, join(directory, 'root'), spec.hostname, places.devices, String(spec.mounts.length)];
   const sources = mountSources(places, spec, root);
   const words = [...spec.mounts.flatMap((path, index) => [sources[index] ?? path, path]), ...beginning.words];
   const errors = ends.errors ?? ends.output;

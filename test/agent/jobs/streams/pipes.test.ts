@@ -8,8 +8,9 @@ import { finished } from 'node:stream/promises';
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { closeEnds, closeSides, type Pipe, startHolder } from '../../../../src/agent/jobs/criu/holder.ts';
-import { leadingWords, quoted, scriptEnvironment, startScript } from '../../../../src/agent/jobs/criu/init.ts';
+import { leadingWords, scriptEnvironment, startScript } from '../../../../src/agent/jobs/criu/init.ts';
 import { drainPipe, InputPipe, lyingIn, OutputPipe, reopen } from '../../../../src/agent/jobs/streams/pipes.ts';
+import { quoted } from '../../../../src/base/shell.ts';
 import type { JobSpec } from '../../../../src/cluster/messages/job-spec.ts';
 
 /** Returns a pipe that only this process has open. */

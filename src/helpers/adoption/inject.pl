@@ -1,11 +1,7 @@
-// Makes a frozen process execute its deputy, by ptrace(2). The process keeps its pid, parent, session, terminal and descriptors.
-// Registers and numbers of system calls are those of x86-64: sys/user.h, asm/unistd_64.h.
-
-/**
- * Arguments: the pid; the cgroup in which the process goes on; a file that is made once the process is the deputy; the descriptors that have to outlast
- * execve(2), with commas between them; the deputy's words. Ends with 0 if the process is the deputy. After any failure the process goes on as it was.
- */
-export const injectScript: string = /* perl */ String.raw`use strict;
+# Makes a frozen process execute its deputy, using ptrace(2). x86-64 only.
+# Arguments: the PID, the cgroup in which it continues, a file to create on success, the comma-separated descriptors
+# that must survive execve(2), the deputy's command. After any failure the process continues unchanged.
+use strict;
 my ($pid, $cgroup, $mark, $kept, @words) = @ARGV;
 my ($get_registers, $set_registers, $detach, $to_call, $seize, $interrupt, $get_mask, $set_mask) = (12, 13, 17, 24, 0x4206, 0x4207, 0x420a, 0x420b);
 my ($rax, $rdx, $rsi, $rdi, $orig_rax, $rip, $cs) = (10, 12, 13, 14, 15, 16, 17);
@@ -102,4 +98,3 @@ if (my ($error) = call(59, $base + $pointers, $base, $base + 8 * (@words + 1))) 
 }
 open(my $made, ">", $mark);
 trace($detach, $pid, 0, 0);
-`;

@@ -1,14 +1,7 @@
-// The program that an adopted process goes on as at home. It keeps the pid, the parent, the terminal and the descriptors that others share.
-// The deputy speaks with the agent through the same FIFOs as mosrun, and through them with the relay in the job (relay-script.ts).
-import { framesScript } from './frames-script.ts';
-
-/**
- * Arguments: the directory of such deputies, the program's own nice value if it was hurried, then the channels as `channelWord` writes them.
- * The variables SHOWN and NAME have what ps showed of the program. All signals are blocked when the script begins, so none is lost.
- */
-export const deputyScript: string =
-  /* perl */ framesScript +
-  String.raw`
+# The program that replaces an adopted process at home, keeping its PID, parent, terminal and shared descriptors.
+# It talks to the agent through the same FIFOs as mosrun, and through them to relay.pl. Follows frames.pl.
+# Arguments: the deputies' directory, the original nice value if it was changed, the channels. $SHOWN and $NAME hold
+# what ps showed for the program. All signals are blocked at the start, so none is lost.
 my ($place, $nice, @words) = @ARGV;
 my ($shown, $name) = @ENV{qw(SHOWN NAME)};
 $0 = $shown;
@@ -199,4 +192,3 @@ while (1) {
   hear_news();
   answer($_) for grep { vec($reads, $channels{$_}{fd}, 1) } @inputs;
 }
-`;

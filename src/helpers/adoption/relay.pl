@@ -1,21 +1,9 @@
-// The first process of an adopted program's job. It restores the program with criu, and then stands for its parent and for everything outside of the job.
-// The program's shared descriptors lead to pipes and a terminal of this relay, which move with the job. The deputy (deputy-script.ts) has the real ones.
-import { framesScript } from './frames-script.ts';
+# The init process of an adopted job: restores the program, and relays its shared descriptors to deputy.pl.
+# Follows frames.pl. Arguments: the program's PID, UID and GID, the number of channels, each channel with `=` and CRIU's
+# name for it, CRIU's options. Descriptors: 5 is the image directory, 6 and 7 are the job's cgroup.procs and
+# cgroup.freeze, and 8 is cgroup.procs of a cgroup outside the job.
 
-/** Descriptors that the relay gets besides those of every job: the directory of the images, and files of cgroups. They work whatever its root is. */
-const imagesFd = 5;
-const jobProcessesFd = 6;
-const jobFreezeFd = 7;
-const otherProcessesFd = 8;
-
-/** Run by criu at the last moment at which it holds the restored processes: criu and this script leave the job's cgroup, and the cgroup freezes. */
-export const standingScript: string = /* sh */ `#!/bin/sh
-[ "$CRTOOLS_SCRIPT_ACTION" = pre-resume ] || exit 0
-echo $PPID > /proc/1/fd/${otherProcessesFd} && echo 0 > /proc/1/fd/${otherProcessesFd} && echo 1 > /proc/1/fd/${jobFreezeFd}
-`;
-
-/** Restores the program, which stands frozen afterwards. The relay itself is outside of the job's cgroup meanwhile, and the agent puts it back. */
-const restoring = String.raw`
+# Restore the program, frozen. The relay leaves the job's cgroup meanwhile, and the agent puts it back.
 my ($program, $uid, $gid, $count, @criu) = @ARGV;
 my %channels = map { /^(\w)(\d+)(t?)=(.*)$/ ? ("$1$2" => {kind => $1, its => $2, terminal => $3, name => $4, bytes => "", had => 0, asked => 0}) : () }
   splice(@criu, 0, $count);
@@ -25,7 +13,7 @@ sub never_wait { syscall(72, $_[0] + 0, 4, 04000) }
 my $own_name = "farm-job";
 syscall(157, 15, $own_name);
 if (open(my $score, ">", "/proc/self/oom_score_adj")) { syswrite $score, "0"; close $score }
-say_to(${otherProcessesFd}, "0") or give_up("cgroup");
+say_to(8, "0") or give_up("cgroup");
 
 my ($master, $terminal_name, %far);
 for my $channel (grep { $_->{kind} ne "p" } values %channels) {
@@ -48,11 +36,11 @@ for my $channel (grep { $_->{kind} ne "p" } values %channels) {
 }
 my $modes = defined $master ? modes_of($master) : undef;
 
-my $images = "/proc/1/fd/${imagesFd}";
+my $images = "/proc/1/fd/5";
 my $criu = fork // give_up("fork");
 if ($criu == 0) {
   setpgrp;
-  say_to(${jobProcessesFd}, "0") or give_up("cgroup");
+  say_to(6, "0") or give_up("cgroup");
   my $null = open_path("/dev/null", 2);
   syscall(33, $null, $_) for 0 .. 2;
   exec {"criu"} "criu", "restore", @criu, "-D", $images, "--action-script", "$images/standing", map { ("--inherit-fd", "fd[$_]:$far{$_}") } keys %far
@@ -60,7 +48,7 @@ if ($criu == 0) {
 }
 waitpid($criu, 0);
 if ($? != 0) { say_to(4, "criu failed\n"); syscall(231, 1) }
-shut($_) for keys %far, ${imagesFd} .. ${otherProcessesFd};
+shut($_) for keys %far, 5 .. 8;
 
 # The relay has a file that the program shares with its waiting parent too, to tell the position in it: pidfd_getfd(2).
 for my $channel (grep { $_->{kind} eq "p" } values %channels) {
@@ -71,10 +59,8 @@ for my $channel (grep { $_->{kind} eq "p" } values %channels) {
 say_to(4, "ready\n");
 take(4, 3) or syscall(231, 1);
 shut(4);
-`;
 
-/** Finds the descriptors from which the job's processes wait to read: proc_pid_syscall(5), poll(2), select(2), epoll(7). */
-const waiting = String.raw`
+# Find the descriptors that the job is waiting to read: proc_pid_syscall(5), poll(2), select(2), epoll(7).
 sub text_of { open(my $file, "<", $_[0]) or return ""; local $/; return scalar(<$file>) // "" }
 sub names_in { opendir(my $directory, $_[0]) or return; return grep { /^\d+$/ } readdir $directory }
 sub memory_of {
@@ -101,9 +87,7 @@ sub awaited {
   my @tasks = map { my $process = $_; map { "/proc/$process/task/$_" } names_in("/proc/$process/task") } grep { $_ != 1 } names_in("/proc");
   return map { my $task = $_; map { (readlink("$task/fd/$_->[0]") // "") => "$_->[1] $_->[2]" } awaited_by($task) } @tasks;
 }
-`;
 
-const relaying = String.raw`
 my ($up, $data, $news) = map { stream($_) } 0 .. 2;
 my ($broken_pipe, $child_ended, $continued, $stopped, $suspended) = (13, 17, 18, 19, 20);
 my $signals = signal_reader($child_ended, $broken_pipe);
@@ -266,7 +250,3 @@ while (1) {
 }
 $status //= 9;
 say_to(3, ($status & 127 ? 128 + ($status & 127) : $status >> 8) . "\n");
-`;
-
-/** Arguments: the program's pid, user and group; the number of channels; each channel as `channelWord` writes it, with `=` and criu's name for it; criu's options. */
-export const relayScript: string = /* perl */ framesScript + restoring + waiting + relaying;

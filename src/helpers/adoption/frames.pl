@@ -1,8 +1,7 @@
-// The Perl that the deputy and the relay of an adopted program have in common: system calls, signals as a descriptor, and the frames between both.
-// A frame is one line, so the next one is found again after a killed agent has lost some bytes; its number shows a frame that comes twice.
-// The numbers of system calls are those of x86-64 (asm/unistd_64.h). Modules such as POSIX are not used: each costs an old machine a tenth of a second.
-
-export const framesScript: string = /* perl */ String.raw`use strict;
+# Code shared by deputy.pl and relay.pl, and put in front of each: system calls, signalfd, and their frames.
+# A frame is one line, so the stream resynchronizes after a killed agent has lost bytes; its number reveals duplicates.
+# System call numbers are those of x86-64. No modules are used: each costs an old machine a tenth of a second.
+use strict;
 my ($interrupted, $try_again) = (4, 11);
 sub is_passing { $! == $interrupted || $! == $try_again }
 sub shut { syscall(3, $_[0] + 0) }
@@ -59,4 +58,3 @@ sub next_frame {
   return;
 }
 sub stream { return {fd => $_[0], bytes => "", number => 0} }
-`;

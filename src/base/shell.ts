@@ -1,0 +1,12 @@
+// Quotes words for sh(1), and prepares the shell programs of src/helpers/ for `sh -c`.
+
+/** Quotes any text as one word. */
+export function quoted(text: string): string {
+  return `'${text.replaceAll("'", "'\\''")}'`;
+}
+
+/** Puts assignments of `variables` in front of a program, and removes its comment lines, because ps(1) shows the text. */
+export function shellProgram(source: string, variables: Readonly<Record<string, string | undefined>> = {}): string {
+  const assignments = Object.entries(variables).map(([name, value]) => (value === undefined ? '' : `${name}=${quoted(value)}\n`));
+  return assignments.join('') + source.replace(/^ *# .*\n/gm, '');
+}

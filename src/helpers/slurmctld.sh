@@ -1,0 +1,43 @@
+# Runs munged and slurmctld from an image, and exits when either does.
+# This shell is PID 1 of its namespace, so the kernel then kills the rest.
+set -eu
+: "${state_path:?}" "${hosts_file:?}" "${power_on:?}" "${power_off:?}"
+umask 022
+squashfs=$1 mounts=$2 rendered=$3 munge=$4 accounts=$5 saved=$6 orders=$7 key=$8 name=$9
+mount -t tmpfs -o mode=0755 tmpfs "$mounts"
+cd "$mounts"
+mkdir below upper scratch root
+mount -t squashfs -o ro,loop "$squashfs" below
+mount -t overlay -o nosuid,lowerdir=below,upperdir=upper,workdir=scratch overlay root
+mount -t proc proc root/proc
+mount --rbind /dev root/dev
+
+bind_directory() { mkdir -p "root$2" && mount --bind "$1" "root$2"; }
+bind_directory "$rendered" /etc/slurm
+bind_directory "$munge" /run/munge
+bind_directory "$accounts" /run/userdb
+bind_directory "$saved" "$state_path"
+bind_directory "$orders" /run/orders
+install -m 0400 "$key" root/run/munge.key
+echo "$name" >/proc/sys/kernel/hostname
+ln -sf "slurm/$hosts_file" root/etc/hosts
+sed -i 's/^hosts:.*/hosts: files/' root/etc/nsswitch.conf
+
+# Writes a program for Slurm that queues a power request for farm as a file.
+program() {
+  # shellcheck disable=SC2016 # the text of another program
+  printf '#!/bin/sh\nnew=$(mktemp /run/orders/.XXXXXX) && echo "%s $1" >"$new" && mv "$new" "/run/orders/$(date +%%s%%N)"\n' "$1" >"root$2"
+  chmod 0755 "root$2"
+}
+program on "$power_on"
+program off "$power_off"
+chroot root chown -R slurm:slurm "$state_path" /run/orders
+chroot root chown root:root /run/munge /var/lib/munge /var/log/munge
+rm -f "$munge"/munge.socket.2*
+
+trap 'trap "" TERM; [ -z "${controller-}" ] || { kill "$controller"; wait "$controller"; }; exit' TERM
+{ chroot root munged --foreground --key-file=/run/munge.key --pid-file=/run/munged.pid || true; kill 1; } &
+until [ -S "$munge/munge.socket.2" ]; do sleep 0.1; done
+chroot root slurmctld -D &
+controller=$!
+wait "$controller"
