@@ -12,7 +12,7 @@ import { hostJobs } from '../../src/agent/jobs/job/hosting.ts';
 import type { ThisNode } from '../../src/agent/jobs/job/this-node.ts';
 import type { Attach, Attached } from '../../src/agent/jobs/job/types.ts';
 import type { MoveFigures } from '../../src/agent/jobs/moves/departure.ts';
-import { openDriver } from '../../src/agent/jobs/moves/driver.ts';
+import { MigrationDriver } from '../../src/agent/jobs/moves/driver.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { startLink } from '../../src/cluster/link/tls-link.ts';
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
@@ -58,7 +58,12 @@ const attach: Attach = (job) => {
 const hosting = hostJobs(node, engine, attach, () => false);
 const { jobs } = hosting;
 hosting.onChange((job) => (jobs.get(job)?.failure === undefined ? undefined : moved(undefined)));
-const driver = openDriver(node, hosting, { incarnation: Date.now(), verdict: () => undefined, precopy: () => precopy, onMoved: (figures) => moved(figures) });
+const driver = new MigrationDriver(node, hosting, {
+  incarnation: Date.now(),
+  verdict: () => undefined,
+  precopy: () => precopy,
+  onMoved: (figures) => moved(figures),
+});
 setInterval(() => void driver.round(), 1000).unref();
 
 /** Whether this kernel tells which pages a program has written: without, there is no pre-copy. */

@@ -26,7 +26,7 @@ import { identify, type Self } from './membership/own-node.ts';
 import { ownFacts } from './own-facts.ts';
 import { type Peers, startPeers } from './peers.ts';
 import { reportComposer } from './reports/own-report.ts';
-import { type Reporter, startReporter } from './reports/report.ts';
+import { Reporter } from './reports/report.ts';
 import { orderTaker } from './reports/run-orders.ts';
 import { openState } from './settings/kept-state.ts';
 import { readNodeConfig } from './settings/openmosix-config.ts';
@@ -42,152 +42,199 @@ export const agentVersion = manifest.version;
 /** Time limit for each part of the goodbye, in milliseconds: all of it has to fit into one second. */
 const farewellTimeout = 700;
 
-export interface Agent {
-  /** Sends the guests away if the machine is shutting down, and settles when they have gone. Jobs that are left with locks are ended. */
-  saveGuests(): Promise<void>;
-  /** Says goodbye, keeps the streams of jobs for the next agent, and ends; within some seconds. */
-  stop(): Promise<void>;
-  /** Settles with the reason why the agent has to end. After `agent.restart`, a new start mends it: this node has got another id, or another map. */
-  readonly failed: Promise<FarmError>;
+/** What the agent reads from disk before it starts any service. */
+interface AgentFiles {
+  readonly key: Awaited<ReturnType<typeof followKey>>;
+  readonly config: ReturnType<typeof readNodeConfig>;
+  readonly state: Awaited<ReturnType<typeof openState>>;
 }
 
-/** Starts the agent. Throws the `FarmError`s of its files, of `identify` and of its sockets. */
-export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
-  const key = await followKey(settings.keyPath, log);
-  const config = readNodeConfig(settings.config);
-  const chosen = await chooseMap(settings, log);
-  const state = await openState(settings.stateDirectory, config.configured, log);
-  const now = () => performance.now();
-  const sampler = openSampler(now());
-  let stage: Stage = 'agent';
-  let system: SystemState = { word: 'unknown', failedUnits: [] };
-  const refused: Record<string, number> = {};
-  const ending = new AbortController();
-  let fail: (error: FarmError) => void = () => {};
-  const failed = new Promise<FarmError>((resolve) => {
-    fail = resolve;
-  });
-  const restart = (why: string) => fail(new FarmError('agent.restart', why));
-  const guests = (): number => peers?.migration?.guests() ?? 0;
-  const way = giveWay({ rule: config.peopleFirst, flags: () => state.get().flags, guests, tell: () => membership?.tell(), now, log });
-  const own = ownFacts({ state, flags: way.flags, sampler, guests, version: agentVersion, now });
-  const composeReport = reportComposer(now);
+const now = (): number => performance.now();
 
-  let membership: Membership | undefined;
-  let peers: Peers | undefined;
-  let reporter: Reporter | undefined;
-  let discovery: RunningDiscovery | undefined;
-  let followed: FollowedMap | undefined;
-  if (chosen === undefined) {
-    discovery = await startDiscovery({
+export class Agent {
+  private fail: (error: FarmError) => void = () => {};
+  /** Resolves with the reason why the agent must stop. `agent.restart` means that the node's ID or map has changed. */
+  readonly failed = new Promise<FarmError>((resolve) => {
+    this.fail = resolve;
+  });
+
+  private readonly settings: Settings;
+  private readonly log: Log;
+  private readonly key: AgentFiles['key'];
+  private readonly config: AgentFiles['config'];
+  private readonly state: AgentFiles['state'];
+  private readonly sampler = openSampler(now());
+  private readonly userPriority: ReturnType<typeof giveWay>;
+  private readonly metrics: ReturnType<typeof ownFacts>;
+  private readonly composeReport = reportComposer(now);
+
+  private stage: Stage = 'agent';
+  private system: SystemState = { word: 'unknown', failedUnits: [] };
+  private readonly refusedDatagrams: Record<string, number> = {};
+  private readonly stopping = new AbortController();
+
+  // Services, in the order in which they start. A node outside any cluster has no membership, reporter or peers.
+  private discovery: RunningDiscovery | undefined;
+  private map: FollowedMap | undefined;
+  private membership: Membership | undefined;
+  private statusServer: Awaited<ReturnType<typeof serveStatus>> | undefined;
+  private reporter: Reporter | undefined;
+  private stopMeasuringSpeed: (() => void) | undefined;
+  private peersStarted: Promise<void> | undefined;
+  private peers: Peers | undefined;
+  private hpc: Service | undefined;
+  private reloadTimer: NodeJS.Timeout | undefined;
+
+  /** Starts the agent. Throws the `FarmError`s of its files, of `identify` and of its sockets. */
+  static async start(settings: Settings, log: Log): Promise<Agent> {
+    const key = await followKey(settings.keyPath, log);
+    const config = readNodeConfig(settings.config);
+    const mapFile = await chooseMap(settings, log);
+    const state = await openState(settings.stateDirectory, config.configured, log);
+    const agent = new Agent(settings, log, { key, config, state });
+    await agent.startServices(mapFile);
+    return agent;
+  }
+
+  private constructor(settings: Settings, log: Log, { key, config, state }: AgentFiles) {
+    this.settings = settings;
+    this.log = log;
+    this.key = key;
+    this.config = config;
+    this.state = state;
+    const guests = (): number => this.peers?.migration?.guests() ?? 0;
+    this.userPriority = giveWay({ rule: config.peopleFirst, flags: () => state.get().flags, guests, tell: () => this.membership?.tell(), now, log });
+    this.metrics = ownFacts({ state, flags: this.userPriority.flags, sampler: this.sampler, guests, version: agentVersion, now });
+  }
+
+  /** If the machine is shutting down, migrates its guests away and kills the remaining jobs that hold locks. */
+  async saveGuests(): Promise<void> {
+    const migration = this.peers?.migration;
+    if (migration?.hasJobs() !== true || !(await isStopping())) return;
+    migration.reconsiderGuests();
+    if (migration.guests() + migration.movableGuests() > 0) await this.userPriority.clear(migration.movableGuests);
+    await migration.endLockers();
+  }
+
+  /** Leaves the cluster, saves the state of job streams for the next agent, and stops within a few seconds. */
+  async stop(): Promise<void> {
+    if (this.stopping.signal.aborted) return;
+    this.stopping.abort();
+    this.userPriority.close();
+    clearInterval(this.reloadTimer);
+    this.stopMeasuringSpeed?.();
+    this.map?.close();
+    this.stage = 'leaving';
+    await Promise.all([this.membership?.stop(), this.discovery?.stop(), this.reporter?.farewell(farewellTimeout), this.state.settled(farewellTimeout)]);
+    await this.peersStarted;
+    await this.peers?.close();
+    await this.hpc?.close();
+    this.statusServer?.close();
+    rmSync(this.settings.socketPath, { force: true });
+    this.log('info', 'agent.ended');
+  }
+
+  private async startServices(mapFile: MapFile | undefined): Promise<void> {
+    const { settings, config, state, log } = this;
+    if (mapFile === undefined) this.discovery = await this.discoverNodes();
+    const file = mapFile ?? discoveredMap(this.discovery);
+    const self = this.discovery ?? (file.entries.length === 0 ? undefined : identify(file.map, settings, file.path, config.id));
+    const map = this.watchMap(file, self);
+    this.map = map;
+    try {
+      if (self !== undefined) this.membership = await this.joinCluster(self, map);
+      this.statusServer = await serveStatus(settings.socketPath, () => this.currentStatus(map));
+    } catch (error) {
+      await Promise.all([this.membership?.stop(), this.discovery?.stop()]);
+      throw error;
+    }
+    if (self !== undefined) {
+      const nodes = map.file.map.addresses.size;
+      log('info', 'agent.started', { name: settings.name, id: self.id, address: self.address, cluster: settings.cluster, nodes });
+      this.reporter = this.startReporting(self);
+    } else {
+      log('info', 'agent.apart', { name: settings.name, file: map.file.path });
+      tellNoJobs(new FarmError('agent.apart', 'this node is in no cluster', 'give it a map: setpe -w -f /etc/openmosix.map'));
+    }
+    watchSystem((system) => this.handleSystemState(system), this.stopping.signal);
+    // The remaining steps take seconds while a slow machine boots, so report to the server first.
+    await this.reporter?.begun;
+    this.stopMeasuringSpeed = followSpeed({ state, log });
+    if (self !== undefined && this.membership !== undefined) this.peersStarted = this.connectPeers(self, this.membership, map);
+    this.hpc = await this.serveHpc(map);
+    this.reloadTimer = setInterval(() => this.reloadFiles(), settings.reportInterval);
+  }
+
+  private discoverNodes(): Promise<RunningDiscovery> {
+    const { settings, config, state, key, log } = this;
+    return startDiscovery({
       ...settings.discover,
       booted: settings.booted.address,
       cluster: settings.cluster,
       incarnation: state.get().incarnation,
       id: config.id ?? state.get().discoveredId,
       keys: () => key.keys,
-      alive: (id) => membership?.table.liveAt.has(id) === true,
-      onChange: () => followed?.take(discovered()),
-      onRenumber(id) {
+      alive: (id) => this.membership?.table.liveAt.has(id) === true,
+      onChange: () => this.map?.take(discoveredMap(this.discovery)),
+      onRenumber: (id) => {
         state.set({ discoveredId: id });
-        restart(`another machine has our id, and had it first: this one becomes node ${id}`);
+        this.fail(new FarmError('agent.restart', `another machine has our id, and had it first: this one becomes node ${id}`));
       },
-      refuse: count,
+      refuse: this.countRefusal,
       log,
     });
   }
-  const file = chosen ?? discovered();
-  const self = discovery ?? (file.entries.length === 0 ? undefined : identify(file.map, settings, file.path, config.id));
-  const map = followMap({
-    ...{ settings, file, self, configured: config.id, isDiscovering: discovery !== undefined, fail, log },
-    onMap() {
-      membership?.mapChanged();
-      reporter?.poke();
-    },
-  });
-  followed = map;
 
-  if (self !== undefined) {
-    membership = await startMembership({
-      ...{ cluster: settings.cluster, port: settings.clusterPort, interval: settings.interval, self, incarnation: state.get().incarnation },
-      ...{ map: () => map.file.map, keys: () => key.keys, facts: own.measure, refuse: count, onChange: () => reporter?.poke(), log },
-    }).catch(async (error: unknown) => {
-      await discovery?.stop();
-      throw error;
+  private watchMap(file: MapFile, self: Self | undefined): FollowedMap {
+    const { settings, config, fail, log } = this;
+    return followMap({
+      settings,
+      file,
+      self,
+      configured: config.id,
+      isDiscovering: this.discovery !== undefined,
+      fail,
+      log,
+      onMap: () => {
+        this.membership?.mapChanged();
+        this.reporter?.poke();
+      },
     });
   }
-  const statusServer = await serveStatus(settings.socketPath, currentStatus).catch(async (error: unknown) => {
-    await Promise.all([membership?.stop(), discovery?.stop()]);
-    throw error;
-  });
-  if (self !== undefined) {
-    const nodes = map.file.map.addresses.size;
-    log('info', 'agent.started', { name: settings.name, id: self.id, address: self.address, cluster: settings.cluster, nodes });
+
+  private joinCluster(self: Self, map: FollowedMap): Promise<Membership> {
+    const { settings, state, key, log } = this;
+    return startMembership({
+      cluster: settings.cluster,
+      port: settings.clusterPort,
+      interval: settings.interval,
+      self,
+      incarnation: state.get().incarnation,
+      map: () => map.file.map,
+      keys: () => key.keys,
+      facts: this.metrics.measure,
+      refuse: this.countRefusal,
+      onChange: () => this.reporter?.poke(),
+      log,
+    });
+  }
+
+  private startReporting(self: Self): Reporter {
+    const { settings, config, key, log } = this;
     const to = { server: settings.server, port: settings.serverPort };
-    const incarnation = () => membership?.table.incarnation ?? 0;
-    const takeOrders = orderTaker({ ...to, node: self.id, incarnation, keys: () => key.keys, hpc: settings.hpc?.mountPoint ?? '', log });
-    const takeCommon = sessionInstructions({ isAdopting: config.adopt !== 'off', log });
+    const incarnation = () => this.membership?.table.incarnation ?? 0;
+    const runCommands = orderTaker({ ...to, node: self.id, incarnation, keys: () => key.keys, hpc: settings.hpc?.mountPoint ?? '', log });
+    const applyCpuFeatures = sessionInstructions({ isAdopting: config.adopt !== 'off', log });
     const answered = (body: string): void => {
-      takeOrders(body);
-      void takeCommon(body);
+      runCommands(body);
+      void applyCpuFeatures(body);
     };
-    reporter = startReporter({ ...to, interval: settings.reportInterval, report: () => currentReport(self), answered, log });
-  } else {
-    log('info', 'agent.apart', { name: settings.name, file: map.file.path });
-    tellNoJobs(new FarmError('agent.apart', 'this node is in no cluster', 'give it a map: setpe -w -f /etc/openmosix.map'));
-  }
-  watchSystem((state) => {
-    log('info', 'system.state', { state: state.word, failed: state.failedUnits.length === 0 ? undefined : state.failedUnits.join(' ') });
-    system = state;
-    if (isUp(state.word) && stage === 'agent') stage = 'up';
-    reporter?.poke();
-  }, ending.signal);
-  // All that follows needs seconds on a slow machine that boots. The server hears of this node first.
-  await reporter?.begun;
-  const endSpeed = followSpeed({ state, log });
-  const joining = self === undefined || membership === undefined ? undefined : beginPeers(self, membership);
-  const hpc = await serveHpc();
-  const looks = setInterval(look, settings.reportInterval);
-
-  /**
-   * Counts refused datagrams. Only the first of each kind is logged, so that a sender of bad datagrams cannot fill the journal; `farm-agent status` has the
-   * counts.
-   */
-  function count(reason: string, from: string, detail: string): void {
-    refused[reason] = (refused[reason] ?? 0) + 1;
-    if (refused[reason] === 1) log('warn', 'cluster.refused', { reason, from, detail });
+    return new Reporter({ ...to, interval: settings.reportInterval, report: () => this.currentReport(self), answered, log });
   }
 
-  function look(): void {
-    void key.look();
-    void map.look();
-  }
-
-  function discovered(): MapFile {
-    return discoveredMap(discovery?.entries() ?? []);
-  }
-
-  async function serveHpc(): Promise<Service | undefined> {
-    if (settings.hpc === undefined) return undefined;
-    const source = hpcSource({
-      ...{ name: settings.name, map: () => map.file, table: () => membership?.table, facts: own.facts, state, now, hardware, tablePath: tablePath(settings) },
-      ensureIn: (fresh) => void identify(fresh, settings, 'the table', config.id),
-      ...{ tell: () => membership?.tell(), look, jobs: () => peers?.migration?.source },
-    });
-    const { mountPoint, port } = settings.hpc;
-    try {
-      const service = await startHpc(source, { log, mountPoint, key: key.keys[0], ...(port === undefined ? {} : { port }) });
-      if (mountPoint === hpcPlace) ending.signal.addEventListener('abort', openDesk(service.tree, log));
-      return service;
-    } catch (error) {
-      // The node is a member of the cluster without /hpc, too.
-      log('error', 'hpc.absent', { reason: sentence(error) });
-      return undefined;
-    }
-  }
-
-  /** Starts the link, /mfs and migration. A node that cannot migrate is a member like all others. */
-  async function beginPeers({ id, address }: Self, { table, tell }: Membership): Promise<void> {
+  /** Starts the link, /mfs and migration. If that fails, the node remains a cluster member that runs no jobs. */
+  private async connectPeers({ id, address }: Self, { table, tell }: Membership, map: FollowedMap): Promise<void> {
+    const { settings, config, state, key, sampler, log } = this;
     tellNoJobs(notReady);
     try {
       takePrecedence();
@@ -195,83 +242,121 @@ export async function startAgent(settings: Settings, log: Log): Promise<Agent> {
       log('warn', 'agent.equal', { reason: sentence(error) });
     }
     try {
-      peers = await startPeers({
-        ...{
-          self: { id, address },
-          incarnation: state.get().incarnation,
-          map: () => map.file.map,
-          names: () => map.file.names,
-          keys: () => key.keys,
-          table,
-          tell,
-          state,
-          sampler,
-        },
-        ...{ server: settings.server, homeLost: config.homeLost, mfsCache: config.mfsCache, adopt: config.adopt, way },
-        ...{ measures: own.measures, program: process.argv[1], report: () => reporter?.poke(), refuse: count, log },
+      this.peers = await startPeers({
+        self: { id, address },
+        incarnation: state.get().incarnation,
+        map: () => map.file.map,
+        names: () => map.file.names,
+        keys: () => key.keys,
+        table,
+        tell,
+        state,
+        sampler,
+        server: settings.server,
+        homeLost: config.homeLost,
+        mfsCache: config.mfsCache,
+        adopt: config.adopt,
+        way: this.userPriority,
+        measures: this.metrics.measures,
+        program: process.argv[1],
+        report: () => this.reporter?.poke(),
+        refuse: this.countRefusal,
+        log,
       });
-      reporter?.poke();
+      this.reporter?.poke();
     } catch (error) {
       tellNoJobs(error);
       log('warn', 'link.absent', { reason: sentence(error), hint: error instanceof FarmError ? error.hint : undefined });
     }
   }
 
-  function currentReport({ id, address }: Self): AgentReport {
-    const table = membership?.table;
-    if (table === undefined) throw new FarmError('agent.apart', 'this node is in no cluster');
-    const { word, failedUnits } = system;
-    const self = {
+  private async serveHpc(map: FollowedMap): Promise<Service | undefined> {
+    const { settings, config, state, key, log } = this;
+    if (settings.hpc === undefined) return undefined;
+    const source = hpcSource({
       name: settings.name,
+      map: () => map.file,
+      table: () => this.membership?.table,
+      facts: this.metrics.facts,
+      state,
+      now,
+      hardware,
+      tablePath: tablePath(settings),
+      ensureIn: (fresh) => void identify(fresh, settings, 'the table', config.id),
+      tell: () => this.membership?.tell(),
+      look: () => this.reloadFiles(),
+      jobs: () => this.peers?.migration?.source,
+    });
+    const { mountPoint, port } = settings.hpc;
+    try {
+      const service = await startHpc(source, { log, mountPoint, key: key.keys[0], ...(port === undefined ? {} : { port }) });
+      if (mountPoint === hpcPlace) this.stopping.signal.addEventListener('abort', openDesk(service.tree, log));
+      return service;
+    } catch (error) {
+      // Cluster membership does not depend on /hpc.
+      log('error', 'hpc.absent', { reason: sentence(error) });
+      return undefined;
+    }
+  }
+
+  private handleSystemState(system: SystemState): void {
+    const failed = system.failedUnits.length === 0 ? undefined : system.failedUnits.join(' ');
+    this.log('info', 'system.state', { state: system.word, failed });
+    this.system = system;
+    if (isUp(system.word) && this.stage === 'agent') this.stage = 'up';
+    this.reporter?.poke();
+  }
+
+  /** Counts a refused datagram. Only the first of each kind is logged, so that a sender cannot flood the journal. */
+  private readonly countRefusal = (reason: string, from: string, detail: string): void => {
+    this.refusedDatagrams[reason] = (this.refusedDatagrams[reason] ?? 0) + 1;
+    if (this.refusedDatagrams[reason] === 1) this.log('warn', 'cluster.refused', { reason, from, detail });
+  };
+
+  private reloadFiles(): void {
+    void this.key.look();
+    void this.map?.look();
+  }
+
+  private currentReport({ id, address }: Self): AgentReport {
+    const table = this.membership?.table;
+    if (table === undefined) throw new FarmError('agent.apart', 'this node is in no cluster');
+    const migration = this.peers?.migration;
+    const self = {
+      name: this.settings.name,
       id,
-      stage,
-      system: word,
-      failedUnits,
+      stage: this.stage,
+      system: this.system.word,
+      failedUnits: this.system.failedUnits,
       linkSpeed: linkSpeed(address),
-      takesJobs: peers?.migration !== undefined,
+      takesJobs: migration !== undefined,
       people: loggedIn(),
-      jobs: peers?.migration?.reportedJobs() ?? [],
-      cpus: sampler.cpus(),
+      jobs: migration?.reportedJobs() ?? [],
+      cpus: this.sampler.cpus(),
       version: agentVersion,
     };
-    return composeReport(self, own.measures(), table);
+    return this.composeReport(self, this.metrics.measures(), table);
   }
 
-  function currentStatus(): Status {
-    const { name, cluster } = settings;
-    const { table } = membership ?? {};
-    const members = table === undefined ? [] : statusMembers(table, own.facts(), map.file.map.addresses, now());
-    return { name, id: table?.self ?? 0, cluster, map: map.file.path, stage, system: system.word, version: agentVersion, refused, members };
+  private currentStatus({ file }: FollowedMap): Status {
+    const { name, cluster } = this.settings;
+    const table = this.membership?.table;
+    const members = table === undefined ? [] : statusMembers(table, this.metrics.facts(), file.map.addresses, now());
+    return {
+      name,
+      id: table?.self ?? 0,
+      cluster,
+      map: file.path,
+      stage: this.stage,
+      system: this.system.word,
+      version: agentVersion,
+      refused: this.refusedDatagrams,
+      members,
+    };
   }
-
-  return {
-    failed,
-    async saveGuests() {
-      const migration = peers?.migration;
-      if (migration?.hasJobs() !== true || !(await isStopping())) return;
-      migration.reconsiderGuests();
-      if (guests() + migration.movableGuests() > 0) await way.clear(migration.movableGuests);
-      await migration.endLockers();
-    },
-    async stop() {
-      if (ending.signal.aborted) return;
-      ending.abort();
-      way.close();
-      clearInterval(looks);
-      endSpeed();
-      map.close();
-      stage = 'leaving';
-      await Promise.all([membership?.stop(), discovery?.stop(), reporter?.farewell(farewellTimeout), state.settled(farewellTimeout)]);
-      await joining;
-      await peers?.close();
-      await hpc?.close();
-      statusServer.close();
-      rmSync(settings.socketPath, { force: true });
-      log('info', 'agent.ended');
-    },
-  };
 }
 
-function discoveredMap(entries: MapFile['entries']): MapFile {
+function discoveredMap(discovery: RunningDiscovery | undefined): MapFile {
+  const entries = discovery?.entries() ?? [];
   return { path: 'discovery', stamp: '', entries, map: expandMap(entries, new Map(), 'discovery'), names: new Map<Ipv4, string>(), warnings: [] };
 }

@@ -3,7 +3,7 @@
 import { parseArgs } from 'node:util';
 import { FarmError, sentence, systemCode } from '../base/errors.ts';
 import { readJson } from '../base/fields.ts';
-import { agentVersion, startAgent } from './daemon.ts';
+import { Agent, agentVersion } from './daemon.ts';
 import { openAgentLog } from './log.ts';
 import { isFilesThread, serveFilesThread } from './mfs/files-thread.ts';
 import { defaultSocketPath, readSettings, usage } from './settings/settings.ts';
@@ -41,7 +41,7 @@ async function runDaemon(args: readonly string[], begun: () => void): Promise<vo
   });
   process.on('SIGHUP', () => {}); // the agent looks at its map anyway; a stray SIGHUP is no reason to leave the cluster
   for (;;) {
-    const agent = await startAgent(readSettings(args), log).finally(begun);
+    const agent = await Agent.start(readSettings(args), log).finally(begun);
     const failure = await Promise.race([stopped, agent.failed]);
     if (failure === undefined) await agent.saveGuests();
     await agent.stop();

@@ -5,7 +5,7 @@ import type { UploadFile } from '../base/upload.ts';
 import { decode, encode, errorCodes } from './packet.ts';
 import { newReception, type Reception, type ReceptionEvent, type ReceptionOutcome, receive } from './reception.ts';
 import type { UploadTerms } from './terms.ts';
-import { oneTimer } from './timer.ts';
+import { OneTimer } from './timer.ts';
 import type { TransferSocket } from './transfer-socket.ts';
 
 export interface ReceiverOptions {
@@ -17,119 +17,126 @@ export interface ReceiverOptions {
   readonly clock: Clock;
 }
 
-export interface Receiver {
-  /** Settles, and never rejects, when the file is in its place or removed. */
-  readonly outcome: Promise<{ readonly outcome: ReceptionOutcome; readonly reception: Reception }>;
-  /** Settles when the socket is closed, some seconds after a file that came whole. */
-  readonly ended: Promise<void>;
-  heardAt(): number | undefined;
-  end(event: Extract<ReceptionEvent, { kind: 'stop' | 'gone' }>): void;
-}
-
 /** Bytes that are gathered before they are written. */
 const writeBytes = 65_536;
 /** Bytes that may wait for the disk. Beyond that, blocks are taken for lost, and the client sends them again. */
 const mostWaiting = 2 ** 22;
 
-export function startReceiver({ terms, file, convert, endpoint, clock }: ReceiverOptions): Receiver {
-  const timer = oneTimer(clock, () => handle({ kind: 'timer' }));
-  let reception = newReception(terms, file.limit);
-  let heardAt: number | undefined;
-  let gathered: Buffer[] = [];
-  let gatheredBytes = 0;
-  let waiting = 0;
-  let written: Promise<void> = Promise.resolve();
-  let settle: (outcome: ReceptionOutcome) => void = () => {};
-  let closed: () => void = () => {};
-  const settled = new Promise<ReceptionOutcome>((resolve) => {
-    settle = resolve;
+export class Receiver {
+  /** Settles when the socket is closed, some seconds after a file that came whole. */
+  readonly ended: Promise<void>;
+  /** Settles, and never rejects, when the file is in its place or removed. */
+  readonly outcome: Promise<{ readonly outcome: ReceptionOutcome; readonly reception: Reception }>;
+  private readonly options: ReceiverOptions;
+  private readonly timer: OneTimer;
+  private reception: Reception;
+  private lastPacketAt: number | undefined;
+  private buffered: Buffer[] = [];
+  private bufferedBytes = 0;
+  private unwrittenBytes = 0;
+  private written: Promise<void> = Promise.resolve();
+  private resolveResult: (outcome: ReceptionOutcome) => void = () => {};
+  private resolveClosing: () => void = () => {};
+  private readonly result = new Promise<ReceptionOutcome>((resolve) => {
+    this.resolveResult = resolve;
   });
-  const closing = new Promise<void>((resolve) => {
-    closed = resolve;
+  private readonly closing = new Promise<void>((resolve) => {
+    this.resolveClosing = resolve;
   });
 
-  function handle(event: ReceptionEvent): void {
-    const step = receive(reception, event);
-    reception = step.state;
+  constructor(options: ReceiverOptions) {
+    this.options = options;
+    this.timer = new OneTimer(options.clock, () => this.handle({ kind: 'timer' }));
+    this.reception = newReception(options.terms, options.file.limit);
+    options.endpoint.listen({
+      datagram: (datagram) => {
+        this.lastPacketAt = options.clock.now();
+        if (this.unwrittenBytes > mostWaiting) return;
+        try {
+          this.handle({ kind: 'packet', packet: decode(datagram) });
+        } catch (error) {
+          if (!(error instanceof WireError)) throw error; // bad bytes are as good as lost ones
+        }
+      },
+      error: (error) => {
+        if (systemCode(error) === 'ECONNREFUSED') this.handle({ kind: 'gone', reason: 'the client closed its port' });
+      },
+    });
+    this.outcome = this.finish();
+    this.ended = Promise.all([this.outcome, this.closeSocket()]).then(() => {});
+    this.handle({ kind: 'start' });
+  }
+
+  heardAt(): number | undefined {
+    return this.lastPacketAt;
+  }
+
+  end(event: Extract<ReceptionEvent, { kind: 'stop' | 'gone' }>): void {
+    this.handle(event);
+  }
+
+  private handle(event: ReceptionEvent): void {
+    const step = receive(this.reception, event);
+    this.reception = step.state;
     for (const effect of step.effects) {
       switch (effect.kind) {
         case 'send':
-          endpoint.send(encode(effect.packet));
+          this.options.endpoint.send(encode(effect.packet));
           break;
         case 'keep':
-          keep(convert(effect.bytes, effect.isLast), effect.isLast);
+          this.store(this.options.convert(effect.bytes, effect.isLast), effect.isLast);
           break;
         case 'timer':
-          timer.start(effect.after);
+          this.timer.start(effect.after);
           break;
         case 'outcome':
-          settle(effect.outcome);
+          this.resolveResult(effect.outcome);
           break;
         case 'close':
-          closed();
+          this.resolveClosing();
           break;
       }
     }
   }
 
-  function keep(octets: Buffer, isLast: boolean): void {
-    gathered.push(octets);
-    gatheredBytes += octets.length;
-    if (!isLast && gatheredBytes < writeBytes) return;
-    const bytes = Buffer.concat(gathered);
-    gathered = [];
-    gatheredBytes = 0;
-    waiting += bytes.length;
-    written = written
-      .then(() => file.write(bytes))
+  private store(octets: Buffer, isLast: boolean): void {
+    this.buffered.push(octets);
+    this.bufferedBytes += octets.length;
+    if (!isLast && this.bufferedBytes < writeBytes) return;
+    const bytes = Buffer.concat(this.buffered);
+    this.buffered = [];
+    this.bufferedBytes = 0;
+    this.unwrittenBytes += bytes.length;
+    this.written = this.written
+      .then(() => this.options.file.write(bytes))
       .then(() => {
-        waiting -= bytes.length;
+        this.unwrittenBytes -= bytes.length;
       });
-    if (isLast) written = written.then(() => file.commit());
-    written.then(isLast ? () => handle({ kind: 'stored' }) : () => {}, unwritable);
+    if (isLast) this.written = this.written.then(() => this.options.file.commit());
+    this.written.then(isLast ? () => this.handle({ kind: 'stored' }) : () => {}, (error) => this.handleWriteError(error));
   }
 
-  function unwritable(error: unknown): void {
-    handle(storageError(error));
+  private handleWriteError(error: unknown): void {
+    this.handle(storageError(error));
   }
 
-  endpoint.listen({
-    datagram: (datagram) => {
-      heardAt = clock.now();
-      if (waiting > mostWaiting) return;
-      try {
-        handle({ kind: 'packet', packet: decode(datagram) });
-      } catch (error) {
-        if (!(error instanceof WireError)) throw error; // bad bytes are as good as lost ones
-      }
-    },
-    error: (error) => {
-      if (systemCode(error) === 'ECONNREFUSED') handle({ kind: 'gone', reason: 'the client closed its port' });
-    },
-  });
-
-  async function finish(): Promise<{ outcome: ReceptionOutcome; reception: Reception }> {
-    const outcome = await settled;
-    if (outcome.kind === 'done') return { outcome, reception };
-    await written.catch(() => {}); // that failure is the outcome already, or the file is removed in any case
+  private async finish(): Promise<{ outcome: ReceptionOutcome; reception: Reception }> {
+    const outcome = await this.result;
+    if (outcome.kind === 'done') return { outcome, reception: this.reception };
+    await this.written.catch(() => {}); // that failure is the outcome already, or the file is removed in any case
     try {
-      await file.discard();
-      return { outcome, reception };
+      await this.options.file.discard();
+      return { outcome, reception: this.reception };
     } catch (error) {
-      return { outcome: { ...outcome, reason: `${outcome.reason}; ${sentence(error)}` }, reception };
+      return { outcome: { ...outcome, reason: `${outcome.reason}; ${sentence(error)}` }, reception: this.reception };
     }
   }
 
-  async function end(): Promise<void> {
-    await closing;
-    timer.stop();
-    await endpoint.close();
+  private async closeSocket(): Promise<void> {
+    await this.closing;
+    this.timer.stop();
+    await this.options.endpoint.close();
   }
-
-  const outcome = finish();
-  const ended = Promise.all([outcome, end()]).then(() => {});
-  handle({ kind: 'start' });
-  return { outcome, ended, heardAt: () => heardAt, end: handle };
 }
 
 /** Returns the error that the client is told when its file cannot be stored. */

@@ -7,7 +7,7 @@ import { decode, encode, writeDataHeader } from './packet.ts';
 import { readAhead } from './readahead.ts';
 import type { Terms } from './terms.ts';
 import type { OpenTftpFile } from './tftp-files.ts';
-import { oneTimer } from './timer.ts';
+import { OneTimer } from './timer.ts';
 import { newTransfer, next, type Transfer, type TransferEvent, type TransferOutcome } from './transfer.ts';
 import type { TransferSocket } from './transfer-socket.ts';
 
@@ -19,126 +19,139 @@ export interface SenderOptions {
   readonly clock: Clock;
 }
 
-export interface Sender {
-  /** Settles, and never rejects, when the transfer is over and the socket and the file are closed. */
-  readonly ended: Promise<{ readonly outcome: TransferOutcome; readonly transfer: Transfer }>;
-  /** Returns the time at which the client was heard last; undefined if it has not answered yet. */
-  heardAt(): number | undefined;
-  /** Ends the transfer. `stop` tells the client, `gone` does not. */
-  end(event: Extract<TransferEvent, { kind: 'stop' | 'gone' }>): void;
-}
-
 /** Pause between two bursts of a window, in milliseconds: the client empties its receive ring in it. */
 const burstGap = 1;
 
-export function startSender({ terms, file, endpoint, pacer, clock }: SenderOptions): Sender {
-  const content = readAhead(file, terms);
-  const timer = oneTimer(clock, () => handle({ kind: 'timer' }));
-  let transfer = newTransfer(terms);
-  let heardAt: number | undefined;
-  /** Blocks that are still to be sent of the last `blocks` effect; none if `from > to`. */
-  let from = 1;
-  let to = 0;
+export class Sender {
+  /** Settles, and never rejects, when the transfer is over and the socket and the file are closed. */
+  readonly ended: Promise<{ readonly outcome: TransferOutcome; readonly transfer: Transfer }>;
+  private readonly options: SenderOptions;
+  private readonly content: ReturnType<typeof readAhead>;
+  private readonly timer: OneTimer;
+  private transfer: Transfer;
+  private lastPacketAt: number | undefined;
+  /** Blocks that are still to be sent of the last `blocks` effect; none if `nextBlock > lastBlock`. */
+  private nextBlock = 1;
+  private lastBlock = 0;
   /** Last block of the burst, and the timer that starts the next burst. */
-  let pauseAfter = 0;
-  let pause: NodeJS.Timeout | undefined;
-  let loading = false;
+  private burstEnd = 0;
+  private burstTimer: NodeJS.Timeout | undefined;
+  private isLoading = false;
   /** Last error of the socket, quoted if the transfer fails: an unreachable network looks like a silent client. */
-  let socketError: string | undefined;
-  let settle: (outcome: TransferOutcome) => void = () => {};
-  const ended = new Promise<TransferOutcome>((resolve) => {
-    settle = resolve;
+  private socketError: string | undefined;
+  private resolveOutcome: (outcome: TransferOutcome) => void = () => {};
+  private readonly outcome = new Promise<TransferOutcome>((resolve) => {
+    this.resolveOutcome = resolve;
   });
+  /** One function for the whole transfer, because the pacer tells its senders apart by identity. */
+  private readonly pacedSend = (): number => this.sendBlock();
 
-  function handle(event: TransferEvent): void {
-    const step = next(transfer, event, clock.now());
-    transfer = step.state;
+  constructor(options: SenderOptions) {
+    this.options = options;
+    this.content = readAhead(options.file, options.terms);
+    this.timer = new OneTimer(options.clock, () => this.handle({ kind: 'timer' }));
+    this.transfer = newTransfer(options.terms);
+    options.endpoint.listen({
+      datagram: (datagram) => {
+        this.lastPacketAt = options.clock.now();
+        try {
+          this.handle({ kind: 'packet', packet: decode(datagram) });
+        } catch (error) {
+          if (!(error instanceof WireError)) throw error; // bad bytes are as good as lost ones
+        }
+      },
+      error: (error) => {
+        if (systemCode(error) === 'ECONNREFUSED') this.handle({ kind: 'gone', reason: 'the client closed its port' });
+        else this.socketError = sentence(error); // an error is like a lost packet: the timer sends again until patience ends
+      },
+    });
+    this.ended = this.finish();
+    this.handle({ kind: 'start' });
+  }
+
+  /** Returns the time at which the client was heard last; undefined if it has not answered yet. */
+  heardAt(): number | undefined {
+    return this.lastPacketAt;
+  }
+
+  /** Ends the transfer. `stop` tells the client, `gone` does not. */
+  end(event: Extract<TransferEvent, { kind: 'stop' | 'gone' }>): void {
+    this.handle(event);
+  }
+
+  private handle(event: TransferEvent): void {
+    const step = next(this.transfer, event, this.options.clock.now());
+    this.transfer = step.state;
     for (const effect of step.effects) {
       switch (effect.kind) {
         case 'send':
-          endpoint.send(encode(effect.packet));
+          this.options.endpoint.send(encode(effect.packet));
           break;
         case 'blocks':
-          from = effect.from;
-          to = effect.to;
-          burst();
+          this.nextBlock = effect.from;
+          this.lastBlock = effect.to;
+          this.startBurst();
           break;
         case 'last':
-          if (from <= to) break; // these blocks were not sent yet: the disk is slow, or other transfers have their turn
-          from = to;
-          burst();
+          if (this.nextBlock <= this.lastBlock) break; // these blocks were not sent yet: the disk is slow, or other transfers have their turn
+          this.nextBlock = this.lastBlock;
+          this.startBurst();
           break;
         case 'timer':
-          timer.start(effect.after);
+          this.timer.start(effect.after);
           break;
         case 'end':
-          to = 0;
-          pauseAfter = 0;
-          clearTimeout(pause);
-          settle(effect.outcome);
+          this.lastBlock = 0;
+          this.burstEnd = 0;
+          clearTimeout(this.burstTimer);
+          this.resolveOutcome(effect.outcome);
           break;
       }
     }
   }
 
-  function burst(): void {
-    clearTimeout(pause);
-    pauseAfter = Math.min(to, from + Math.floor(transfer.burst) - 1);
-    pacer.run(sendBlock);
+  private startBurst(): void {
+    clearTimeout(this.burstTimer);
+    this.burstEnd = Math.min(this.lastBlock, this.nextBlock + Math.floor(this.transfer.burst) - 1);
+    this.options.pacer.run(this.pacedSend);
   }
 
-  function sendBlock(): number {
-    if (loading || from > pauseAfter) return 0;
-    const packet = content.ready(from);
+  private sendBlock(): number {
+    if (this.isLoading || this.nextBlock > this.burstEnd) return 0;
+    const packet = this.content.ready(this.nextBlock);
     if (packet === undefined) {
-      loading = true;
-      content.load(from).then(loaded, unreadable);
+      this.isLoading = true;
+      this.content.load(this.nextBlock).then(
+        () => this.handleLoaded(),
+        (error) => this.handleReadError(error),
+      );
       return 0;
     }
-    writeDataHeader(packet, wireBlock(from, transfer.rollover));
-    endpoint.send(packet);
-    from += 1;
-    if (from > pauseAfter && from <= to) pause = setTimeout(burst, burstGap);
+    writeDataHeader(packet, wireBlock(this.nextBlock, this.transfer.rollover));
+    this.options.endpoint.send(packet);
+    this.nextBlock += 1;
+    if (this.nextBlock > this.burstEnd && this.nextBlock <= this.lastBlock) this.burstTimer = setTimeout(() => this.startBurst(), burstGap);
     return packet.length;
   }
 
-  function loaded(): void {
-    loading = false;
-    pacer.run(sendBlock);
+  private handleLoaded(): void {
+    this.isLoading = false;
+    this.options.pacer.run(this.pacedSend);
   }
 
-  function unreadable(error: unknown): void {
-    loading = false;
-    handle({ kind: 'stop', message: sentence(error) });
+  private handleReadError(error: unknown): void {
+    this.isLoading = false;
+    this.handle({ kind: 'stop', message: sentence(error) });
   }
 
-  endpoint.listen({
-    datagram: (datagram) => {
-      heardAt = clock.now();
-      try {
-        handle({ kind: 'packet', packet: decode(datagram) });
-      } catch (error) {
-        if (!(error instanceof WireError)) throw error; // bad bytes are as good as lost ones
-      }
-    },
-    error: (error) => {
-      if (systemCode(error) === 'ECONNREFUSED') handle({ kind: 'gone', reason: 'the client closed its port' });
-      else socketError = sentence(error); // an error is like a lost packet: the timer sends again until patience ends
-    },
-  });
-
-  async function finish(): Promise<{ outcome: TransferOutcome; transfer: Transfer }> {
-    const outcome = await ended;
-    timer.stop();
-    await endpoint.close();
-    await file.close().catch((error: unknown) => {
-      socketError ??= sentence(error);
+  private async finish(): Promise<{ outcome: TransferOutcome; transfer: Transfer }> {
+    const outcome = await this.outcome;
+    this.timer.stop();
+    await this.options.endpoint.close();
+    await this.options.file.close().catch((error: unknown) => {
+      this.socketError ??= sentence(error);
     });
-    const told = outcome.kind === 'failed' && socketError !== undefined ? { ...outcome, reason: `${outcome.reason}; ${socketError}` } : outcome;
-    return { outcome: told, transfer };
+    const told = outcome.kind === 'failed' && this.socketError !== undefined ? { ...outcome, reason: `${outcome.reason}; ${this.socketError}` } : outcome;
+    return { outcome: told, transfer: this.transfer };
   }
-
-  const finished = finish();
-  handle({ kind: 'start' });
-  return { ended: finished, heardAt: () => heardAt, end: handle };
 }

@@ -1,6 +1,6 @@
 // The TFTP server: takes requests on one port and starts a transfer for each (RFC 1350 4).
 // A transfer has a socket of its own, or all go through the one port.
-import type { RemoteInfo } from 'node:dgram';
+import type { RemoteInfo, Socket } from 'node:dgram';
 import { type Ipv4, ipv4FromPeer } from '../base/addresses.ts';
 import { fullBudget, spend } from '../base/budget.ts';
 import type { Clock } from '../base/clock.ts';
@@ -66,122 +66,134 @@ interface Session {
 
 /** Starts the server. Throws the errors of `openUdp`. */
 export async function startTftpServer(options: TftpServerOptions): Promise<Service> {
-  const { address, log, clock } = options;
-  const limits: TftpLimits = { ...defaultLimits, ...options.limits };
   const socket = await openUdp({
-    address,
+    address: options.address,
     port: options.port ?? 69,
     ...(options.interface === undefined ? {} : { interface: options.interface }),
     ...(options.singlePort === true ? { receiveBuffer: sharedReceiveBuffer } : {}),
   });
-  const bound = socket.address();
-  const shared = options.singlePort === true ? shareSocket(socket) : undefined;
-  /** Sessions by the client's transfer id. */
-  const sessions = new Map<string, Session>();
-  const underWay = new Set<Promise<void>>();
-  let budget = fullBudget(clock.now());
-  let turnedAway = 0;
-  let busyAt = Number.NEGATIVE_INFINITY;
-  let closing: Promise<void> | undefined;
-  let cutOff = false;
+  return new TftpServer(options, socket);
+}
 
-  /** Logs an event that any stranger can cause with one datagram, within a budget of lines. */
-  function logBriefly(level: Level, event: string, fields: Fields): void {
-    const { allowed, suppressed, next } = spend(budget, clock.now());
-    budget = next;
-    if (allowed) log(level, event, suppressed === 0 ? fields : { ...fields, suppressed });
+class TftpServer implements Service {
+  readonly sockets: readonly string[];
+  readonly name = 'tftp';
+  private readonly options: TftpServerOptions;
+  private readonly socket: Socket;
+  private readonly limits: TftpLimits;
+  private readonly shared: ReturnType<typeof shareSocket> | undefined;
+  /** Sessions by the client's transfer id. */
+  private readonly sessions = new Map<string, Session>();
+  private readonly activeTransfers = new Set<Promise<void>>();
+  private logBudget: ReturnType<typeof fullBudget>;
+  private droppedRequests = 0;
+  private busyLoggedAt = Number.NEGATIVE_INFINITY;
+  private closing: Promise<void> | undefined;
+  private isGraceOver = false;
+  private readonly serving: Serving;
+
+  constructor(options: TftpServerOptions, socket: Socket) {
+    this.options = options;
+    this.socket = socket;
+    this.limits = { ...defaultLimits, ...options.limits };
+    this.shared = options.singlePort === true ? shareSocket(socket) : undefined;
+    this.logBudget = fullBudget(options.clock.now());
+    this.serving = {
+      source: options.source,
+      upload: options.upload,
+      log: options.log,
+      logBriefly: (level, event, fields) => this.logRateLimited(level, event, fields),
+      clock: options.clock,
+      pacer: pacer(),
+      most: () => ({ blksize: options.largestBlock ?? fittingBlock(options.address), windowsize: this.limits.windowsize }),
+      endpoint: (peer) => (this.shared === undefined ? openTransferSocket(options.address, peer) : this.shared.open(peer)),
+      refuse: (peer, code, message) => {
+        if (this.closing === undefined) socket.send(encode({ op: 'error', code, message }), peer.port, peer.address);
+      },
+    };
+    socket.on('message', (datagram, peer) => this.handleDatagram(datagram, peer));
+    socket.on('error', (error) => this.logRateLimited('warn', 'tftp.socket', { reason: sentence(error) }));
+    const bound = socket.address();
+    this.sockets = [`udp ${bound.address}:${bound.port}`];
   }
 
-  const serving: Serving = {
-    source: options.source,
-    upload: options.upload,
-    log,
-    logBriefly,
-    clock,
-    pacer: pacer(),
-    most: () => ({ blksize: options.largestBlock ?? fittingBlock(address), windowsize: limits.windowsize }),
-    endpoint: (peer) => (shared === undefined ? openTransferSocket(address, peer) : shared.open(peer)),
-    refuse: (peer, code, message) => {
-      if (closing === undefined) socket.send(encode({ op: 'error', code, message }), peer.port, peer.address);
-    },
-  };
+  close(): Promise<void> {
+    this.closing ??= this.shutDown();
+    return this.closing;
+  }
 
-  function received(datagram: Buffer, peer: RemoteInfo): void {
+  /** Logs an event that any stranger can cause with one datagram, within a budget of lines. */
+  private logRateLimited(level: Level, event: string, fields: Fields): void {
+    const { allowed, suppressed, next } = spend(this.logBudget, this.options.clock.now());
+    this.logBudget = next;
+    if (allowed) this.options.log(level, event, suppressed === 0 ? fields : { ...fields, suppressed });
+  }
+
+  private handleDatagram(datagram: Buffer, peer: RemoteInfo): void {
     const isRequest = datagram.length > 1 && datagram.readUInt16BE(0) <= 2;
-    if (!isRequest && shared?.deliver(datagram, peer) === true) return;
+    if (!isRequest && this.shared?.deliver(datagram, peer) === true) return;
     const client = ipv4FromPeer(peer.address);
-    if (client === undefined || peer.port === 0 || closing !== undefined) return;
+    if (client === undefined || peer.port === 0 || this.closing !== undefined) return;
     try {
       const packet = decode(datagram);
-      if (packet.op === 'read' || packet.op === 'write') begin(packet, client, peer);
-      else log('debug', 'tftp.stray', { client, op: packet.op });
+      if (packet.op === 'read' || packet.op === 'write') this.handleRequest(packet, client, peer);
+      else this.options.log('debug', 'tftp.stray', { client, op: packet.op });
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      log('debug', 'tftp.malformed', { client, code: error.code, reason: error.message });
+      this.options.log('debug', 'tftp.malformed', { client, code: error.code, reason: error.message });
     }
   }
 
-  function begin(request: TftpRequest, client: Ipv4, peer: RemoteInfo): void {
+  private handleRequest(request: TftpRequest, client: Ipv4, peer: RemoteInfo): void {
     const key = clientKey(peer);
     const identity = JSON.stringify(request);
-    const before = sessions.get(key);
+    const before = this.sessions.get(key);
     if (before !== undefined) {
       if (before.ongoing === undefined) return; // the file of that request is still being looked up
       // The timer of that transfer answers a repeated request; a second transfer would only confuse the client.
-      if (isRepeat({ request: before.request, heardAt: before.ongoing.heardAt() }, identity, clock.now())) return;
+      if (isRepeat({ request: before.request, heardAt: before.ongoing.heardAt() }, identity, this.options.clock.now())) return;
       before.ongoing.end({ kind: 'gone', reason: 'the client began anew' });
-      sessions.delete(key);
+      this.sessions.delete(key);
     }
-    if (isBusy(client)) return;
+    if (this.isBusy(client)) return;
     const session: Session = { request: identity, client };
-    sessions.set(key, session);
-    const served = serve(serving, { request, client, peer, at: clock.now() }, (ongoing) => {
+    this.sessions.set(key, session);
+    const served = serve(this.serving, { request, client, peer, at: this.options.clock.now() }, (ongoing) => {
       session.ongoing = ongoing;
-      if (cutOff) ongoing.end(shutdown);
+      if (this.isGraceOver) ongoing.end(shutdown);
     }).finally(() => {
-      if (sessions.get(key) === session) sessions.delete(key);
-      underWay.delete(served);
+      if (this.sessions.get(key) === session) this.sessions.delete(key);
+      this.activeTransfers.delete(served);
     });
-    underWay.add(served);
+    this.activeTransfers.add(served);
   }
 
   /** Returns true if a limit is reached. The client then gets no answer rather than an error: it asks again, and boots when its turn comes. */
-  function isBusy(client: Ipv4): boolean {
+  private isBusy(client: Ipv4): boolean {
     let ofClient = 0;
-    for (const session of sessions.values()) if (session.client === client) ofClient += 1;
-    if (sessions.size < limits.transfers && ofClient < limits.transfersPerClient) return false;
-    turnedAway += 1;
-    if (clock.now() - busyAt >= busyEvery) {
-      log('warn', 'tftp.busy', { client, transfers: sessions.size, ofClient, turnedAway });
-      busyAt = clock.now();
-      turnedAway = 0;
+    for (const session of this.sessions.values()) if (session.client === client) ofClient += 1;
+    if (this.sessions.size < this.limits.transfers && ofClient < this.limits.transfersPerClient) return false;
+    this.droppedRequests += 1;
+    if (this.options.clock.now() - this.busyLoggedAt >= busyEvery) {
+      this.options.log('warn', 'tftp.busy', { client, transfers: this.sessions.size, ofClient, turnedAway: this.droppedRequests });
+      this.busyLoggedAt = this.options.clock.now();
+      this.droppedRequests = 0;
     }
     return true;
   }
 
   /** Closes the server. Transfers through a single port need its socket until they end; requests are not taken any more either way. */
-  async function close(): Promise<void> {
-    const closed = () => new Promise<void>((resolve) => socket.close(() => resolve()));
-    if (shared === undefined) await closed();
+  private async shutDown(): Promise<void> {
+    const closed = () => new Promise<void>((resolve) => this.socket.close(() => resolve()));
+    if (this.shared === undefined) await closed();
     const grace = setTimeout(() => {
-      cutOff = true;
-      for (const { ongoing } of sessions.values()) ongoing?.end(shutdown);
-    }, limits.closing);
-    await Promise.all(underWay);
+      this.isGraceOver = true;
+      for (const { ongoing } of this.sessions.values()) ongoing?.end(shutdown);
+    }, this.limits.closing);
+    await Promise.all(this.activeTransfers);
     clearTimeout(grace);
-    if (shared !== undefined) await closed();
+    if (this.shared !== undefined) await closed();
   }
-
-  socket.on('message', received);
-  socket.on('error', (error) => logBriefly('warn', 'tftp.socket', { reason: sentence(error) }));
-  return {
-    name: 'tftp',
-    sockets: [`udp ${bound.address}:${bound.port}`],
-    close: () => {
-      closing ??= close();
-      return closing;
-    },
-  };
 }
 
 const shutdown = { kind: 'stop', message: 'The server is shutting down' } as const;

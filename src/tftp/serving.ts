@@ -8,8 +8,8 @@ import { netasciiFile, netasciiReader } from './netascii.ts';
 import type { Pacer } from './pacer.ts';
 import { errorCodes, type TftpPacket } from './packet.ts';
 import { servedPath } from './path.ts';
-import { startReceiver, storageError } from './receiver.ts';
-import { startSender } from './sender.ts';
+import { Receiver, storageError } from './receiver.ts';
+import { Sender } from './sender.ts';
 import { agree, agreeUpload, type CommonTerms, type TermsMax } from './terms.ts';
 import type { TftpFile } from './tftp-files.ts';
 import type { TftpClient, TransferSocket } from './transfer-socket.ts';
@@ -82,7 +82,7 @@ async function read(serving: Serving, asked: AskedTransfer, mode: Mode, begun: (
   const terms = agree(request.options, content.size, serving.most());
   const file = await content.open();
   const endpoint = await endpointOr(serving, peer, () => file.close());
-  const sender = startSender({ terms, file, endpoint, pacer, clock });
+  const sender = new Sender({ terms, file, endpoint, pacer, clock });
   begun(sender);
   const { outcome, transfer } = await sender.ended;
   const figures = { ...about(serving, asked, terms), retransmits: transfer.retransmits };
@@ -122,7 +122,7 @@ async function write(serving: Serving, asked: AskedTransfer, mode: Mode, begun: 
   if (file === undefined) return;
   const convert = mode === 'netascii' ? netasciiReader() : (piece: Buffer) => piece;
   const endpoint = await endpointOr(serving, peer, () => file.discard());
-  const receiver = startReceiver({ terms, file, convert, endpoint, clock });
+  const receiver = new Receiver({ terms, file, convert, endpoint, clock });
   begun(receiver);
   const { outcome, reception } = await receiver.outcome;
   const figures = { ...about(serving, asked, terms), retransmits: reception.repeats, bytes: reception.bytes };

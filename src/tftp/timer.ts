@@ -1,48 +1,49 @@
 // The one timer of a TFTP transfer. Every ACK sets it anew, so setting it must cost next to nothing.
 import type { Clock } from '../base/clock.ts';
 
-export interface OneTimer {
+/** A timer that lets Node's own timer run on and checks, when that fires, if a later time was set: this spares two list operations a packet. */
+export class OneTimer {
+  private readonly clock: Clock;
+  private readonly onTimeout: () => void;
+  private timer: NodeJS.Timeout | undefined;
+  private overdue: NodeJS.Immediate | undefined;
+  /** Time at which to call `onTimeout`, and time at which Node's timer fires. */
+  private deadline = 0;
+  private firesAt = 0;
+  private lastDelayMs = 0;
+
+  constructor(clock: Clock, onTimeout: () => void) {
+    this.clock = clock;
+    this.onTimeout = onTimeout;
+  }
+
   /** Sets the timer to run out after so many milliseconds, in place of the time set before. */
-  start(after: number): void;
-  stop(): void;
-}
-
-/** Returns a timer that lets Node's own timer run on and checks, when that fires, if a later time was set: this spares two list operations a packet. */
-export function oneTimer(clock: Clock, fire: () => void): OneTimer {
-  let timer: NodeJS.Timeout | undefined;
-  let overdue: NodeJS.Immediate | undefined;
-  /** Time at which to call `fire`, and time at which Node's timer fires. */
-  let due = 0;
-  let firesAt = 0;
-  let last = 0;
-
-  function set(after: number, now: number): void {
-    clearTimeout(timer);
-    firesAt = now + after;
-    timer = setTimeout(expired, after);
+  start(after: number): void {
+    const now = this.clock.now();
+    clearImmediate(this.overdue);
+    this.deadline = now + after;
+    this.lastDelayMs = after;
+    if (this.timer === undefined || this.firesAt > this.deadline) this.schedule(after, now);
   }
 
-  function expired(): void {
-    timer = undefined;
-    const now = clock.now();
-    const left = Math.min(due - now, last); // the clock may have stepped
-    if (left > 0) set(left, now);
+  stop(): void {
+    clearTimeout(this.timer);
+    clearImmediate(this.overdue);
+    this.timer = undefined;
+  }
+
+  private schedule(after: number, now: number): void {
+    clearTimeout(this.timer);
+    this.firesAt = now + after;
+    this.timer = setTimeout(() => this.handleExpiry(), after);
+  }
+
+  private handleExpiry(): void {
+    this.timer = undefined;
+    const now = this.clock.now();
+    const left = Math.min(this.deadline - now, this.lastDelayMs); // the clock may have stepped
+    if (left > 0) this.schedule(left, now);
     // Node runs timers before it reads datagrams: after a hiccup of this process, ACKs that have already arrived are read first.
-    else overdue = setImmediate(fire);
+    else this.overdue = setImmediate(this.onTimeout);
   }
-
-  return {
-    start(after) {
-      const now = clock.now();
-      clearImmediate(overdue);
-      due = now + after;
-      last = after;
-      if (timer === undefined || firesAt > due) set(after, now);
-    },
-    stop() {
-      clearTimeout(timer);
-      clearImmediate(overdue);
-      timer = undefined;
-    },
-  };
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
-import { startFilesThread } from '../../src/agent/mfs/files-thread.ts';
+import { ThreadedFiles } from '../../src/agent/mfs/files-thread.ts';
 import type { LocalFiles } from '../../src/agent/mfs/local-files.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { handleBytes } from '../../src/nfs/handles.ts';
@@ -35,7 +35,7 @@ afterAll(() => rmSync(scratch, { recursive: true }));
 
 function start(idle?: number): LocalFiles {
   const options = { node: 1, top: join(scratch, 'top'), state: join(scratch, 'numbers') };
-  files = startFilesThread(join(scratch, 'thread.mjs'), options, (_level, event) => said.push(event), idle);
+  files = new ThreadedFiles(join(scratch, 'thread.mjs'), options, (_level, event) => said.push(event), idle);
   return files;
 }
 
@@ -70,7 +70,7 @@ test('a call that arrives while the thread ends is answered by the next thread',
 });
 
 test('a program that cannot be started is an error for the caller and one line in the log, and no endless loop', async () => {
-  files = startFilesThread(join(scratch, 'absent.mjs'), { node: 1, top: scratch, state: scratch }, (_level, event) => said.push(event));
+  files = new ThreadedFiles(join(scratch, 'absent.mjs'), { node: 1, top: scratch, state: scratch }, (_level, event) => said.push(event));
   await expect(files.root(false)).rejects.toMatchObject({ code: 'mfs.fault' });
   await expect(files.root(false)).rejects.toMatchObject({ code: 'mfs.fault', message: expect.stringContaining('begins anew') });
   expect(said).toEqual(['mfs.thread']);

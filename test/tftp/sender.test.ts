@@ -3,7 +3,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { systemClock } from '../../src/base/clock.ts';
 import { pacer } from '../../src/tftp/pacer.ts';
 import { decode, encode } from '../../src/tftp/packet.ts';
-import { startSender } from '../../src/tftp/sender.ts';
+import { Sender } from '../../src/tftp/sender.ts';
 import { agree } from '../../src/tftp/terms.ts';
 import type { Listener } from '../../src/tftp/transfer-socket.ts';
 
@@ -20,7 +20,7 @@ it('a window that is still being read goes out in order, though the wait for its
     found = resolve;
   });
   const size = 512 * 6;
-  const sender = startSender({
+  const sender = new Sender({
     terms: agree([{ name: 'windowsize', value: '4' }], size, { blksize: 1468, windowsize: 64 }),
     file: { read: async (_, target) => disk.then(() => target.length), close: async () => {} },
     endpoint: {

@@ -30,7 +30,7 @@ type Answer =
 /** Tells the thread's `workerData` from that of other threads. */
 const marker = 'farm mfs';
 
-/** Returns true in a thread that `startFilesThread` started. The program's main then calls `serveFilesThread` and nothing else. */
+/** Returns true in a thread that `ThreadedFiles` started. The program's main then calls `serveFilesThread` and nothing else. */
 export function isFilesThread(): boolean {
   return !isMainThread && typeof workerData === 'object' && workerData !== null && workerData.marker === marker;
 }
@@ -64,57 +64,82 @@ export function serveFilesThread(): void {
 }
 
 /**
- * Serves this node's files from a thread that runs while it is needed. `program` is the file of this program, whose main asks `isFilesThread`. `idle` is
+ * Serves this node's files from a thread that runs while it is needed. `program` is the file of this program, whose main asks `isFilesThread`. `idleMs` is
  * the time without a call after which the thread ends, in milliseconds. A call that the thread cannot answer rejects with `FarmError` `mfs.fault`.
  */
-export function startFilesThread(program: string | URL, options: LocalFilesOptions, log: Log, idle = idleTime): LocalFiles {
-  let running: FilesThread | undefined;
+export class ThreadedFiles implements LocalFiles {
+  private readonly program: string | URL;
+  private readonly options: LocalFilesOptions;
+  private readonly log: Log;
+  private readonly idleMs: number;
+  private thread: FilesThread | undefined;
   /** Settles when the thread that is ending has ended. Only then may the next one open the same journal of object numbers. */
-  let ending: Promise<void> | undefined;
-  let notBefore = Number.NEGATIVE_INFINITY;
-  let askedAt = 0;
-  let timer: NodeJS.Timeout | undefined;
-  let closed = false;
+  private stopping: Promise<void> | undefined;
+  private restartAt = Number.NEGATIVE_INFINITY;
+  private lastRequestAt = 0;
+  private idleTimer: NodeJS.Timeout | undefined;
+  private isClosed = false;
 
-  const end = (): void => {
-    ending = running?.end().then(() => {
-      ending = undefined;
+  constructor(program: string | URL, options: LocalFilesOptions, log: Log, idleMs = idleTime) {
+    this.program = program;
+    this.options = options;
+    this.log = log;
+    this.idleMs = idleMs;
+  }
+
+  answer(from: Ipv4, message: Buffer): Promise<Buffer> {
+    return this.request((asked) => ({ number: asked, from, message }));
+  }
+
+  root(away: boolean): Promise<Buffer> {
+    return this.request((asked) => ({ number: asked, away }));
+  }
+
+  async locate(handle: Buffer): ReturnType<LocalFiles['locate']> {
+    return deserialize(await this.request((asked) => ({ number: asked, handle })));
+  }
+
+  async close(): Promise<void> {
+    this.isClosed = true;
+    clearTimeout(this.idleTimer);
+    this.stopThread();
+    await this.stopping;
+  }
+
+  private stopThread(): void {
+    this.stopping = this.thread?.end().then(() => {
+      this.stopping = undefined;
     });
-    running = undefined;
-  };
-  const rest = (): void => {
-    const left = askedAt + idle - performance.now();
-    if (left <= 0 && running?.size === 0) end();
-    else timer = setTimeout(rest, Math.max(left, idle / 10)).unref();
-  };
-  const begin = (): FilesThread => {
-    timer = setTimeout(rest, idle).unref();
-    return openThread(program, options, log, (why) => {
-      running = undefined;
-      clearTimeout(timer);
-      notBefore = performance.now() + restartPause;
-      log('error', 'mfs.thread', { reason: why });
+    this.thread = undefined;
+  }
+
+  private stopIfIdle(): void {
+    const left = this.lastRequestAt + this.idleMs - performance.now();
+    if (left <= 0 && this.thread?.size === 0) this.stopThread();
+    else this.idleTimer = setTimeout(() => this.stopIfIdle(), Math.max(left, this.idleMs / 10)).unref();
+  }
+
+  private startThread(): FilesThread {
+    this.idleTimer = setTimeout(() => this.stopIfIdle(), this.idleMs).unref();
+    return openThread(this.program, this.options, this.log, (why) => {
+      this.thread = undefined;
+      clearTimeout(this.idleTimer);
+      this.restartAt = performance.now() + restartPause;
+      this.log('error', 'mfs.thread', { reason: why });
     });
-  };
-  const askNow = (question: (number: number) => Question): Promise<Buffer> => {
-    askedAt = performance.now();
-    if (closed) return Promise.reject(fault('the agent is ending'));
-    if (askedAt < notBefore) return Promise.reject(fault('its thread begins anew'));
-    running ??= begin();
-    return running.ask(question);
-  };
-  const ask = (question: (number: number) => Question): Promise<Buffer> => (ending === undefined ? askNow(question) : ending.then(() => askNow(question)));
-  return {
-    answer: (from, message) => ask((asked) => ({ number: asked, from, message })),
-    root: (away) => ask((asked) => ({ number: asked, away })),
-    locate: async (handle) => deserialize(await ask((asked) => ({ number: asked, handle }))),
-    async close() {
-      closed = true;
-      clearTimeout(timer);
-      end();
-      await ending;
-    },
-  };
+  }
+
+  private requestNow(question: (number: number) => Question): Promise<Buffer> {
+    this.lastRequestAt = performance.now();
+    if (this.isClosed) return Promise.reject(fault('the agent is ending'));
+    if (this.lastRequestAt < this.restartAt) return Promise.reject(fault('its thread begins anew'));
+    this.thread ??= this.startThread();
+    return this.thread.ask(question);
+  }
+
+  private request(question: (number: number) => Question): Promise<Buffer> {
+    return this.stopping === undefined ? this.requestNow(question) : this.stopping.then(() => this.requestNow(question));
+  }
 }
 
 interface FilesThread {

@@ -17,7 +17,7 @@ import { defaultLimits } from '../../rpc/limits.ts';
 import { decodeCall, encodeReply } from '../../rpc/message.ts';
 import { type RpcServerOptions, startRpcServer } from '../../rpc/server.ts';
 import { LiveTree } from '../../tree/live-tree.ts';
-import { startFilesThread } from './files-thread.ts';
+import { ThreadedFiles } from './files-thread.ts';
 import { keepMounted } from './keep-mounted.ts';
 import { handleKey, type LocalFiles, openLocalFiles, version3 } from './local-files.ts';
 import { type MfsMember, mfsDirectory } from './mfs-directory.ts';
@@ -92,7 +92,7 @@ export interface MfsService extends Service {
 export async function startMfs(options: MfsOptions): Promise<MfsService> {
   const { self, link, members, log, mountPoint } = options;
   const settings = { node: self, top: options.top ?? '/', state: options.state ?? defaultState };
-  const files = options.program === undefined ? openLocalFiles(settings, log) : startFilesThread(options.program, settings, log);
+  const files = options.program === undefined ? openLocalFiles(settings, log) : new ThreadedFiles(options.program, settings, log);
   link.serve(filesPurpose, (from, header, stream) => {
     const { away } = readFilesHeader(header);
     serveCalls(stream, (message) => answerOther(files, options.nomfs, from, away, message));
@@ -140,7 +140,7 @@ export async function startMfs(options: MfsOptions): Promise<MfsService> {
   return {
     ...nfs,
     nfs: parts,
-    locate: files.locate,
+    locate: (handle) => files.locate(handle),
     wake: (node) => (node === self ? files.root(true) : others.root(node, true)),
     close() {
       closing ??= close();

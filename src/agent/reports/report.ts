@@ -13,15 +13,6 @@ const backOffMax = 6;
 /** Changes within this part of a report interval (one fifth) share one report. */
 const gatherPart = 5;
 
-export interface Reporter {
-  /** Settles when the first report was answered, or has failed. */
-  readonly begun: Promise<void>;
-  /** Reports soon, because something has changed. */
-  poke(): void;
-  /** Sends one last report. Settles when it was answered or refused, or after `timeout` milliseconds. */
-  farewell(timeout: number): Promise<void>;
-}
-
 export interface ReporterOptions {
   readonly server: string;
   readonly port: number;
@@ -41,54 +32,64 @@ export function backOff(failures: number, interval: number, random: number): num
 }
 
 /** Sends a report at once, and goes on until `farewell`. */
-export function startReporter(options: ReporterOptions): Reporter {
-  const { interval, log } = options;
-  const gather = interval / gatherPart;
-  let timer: NodeJS.Timeout | undefined;
-  let busy: AbortController | undefined;
-  let news = false;
-  let failures = 0;
-  let sentAt = Number.NEGATIVE_INFINITY;
-  let ended = false;
+export class Reporter {
+  /** Settles when the first report was answered, or has failed. */
+  readonly begun: Promise<void>;
+  private readonly options: ReporterOptions;
+  private readonly coalesceMs: number;
+  private timer: NodeJS.Timeout | undefined;
+  private inFlight: AbortController | undefined;
+  private hasChanges = false;
+  private failures = 0;
+  private sentAt = Number.NEGATIVE_INFINITY;
+  private isStopped = false;
 
-  const schedule = (delay: number) => {
-    clearTimeout(timer);
-    if (!ended) timer = setTimeout(() => void send(), delay);
-  };
-  const send = async () => {
-    const abort = new AbortController();
-    busy = abort;
-    news = false;
-    sentAt = performance.now();
+  constructor(options: ReporterOptions) {
+    this.options = options;
+    this.coalesceMs = options.interval / gatherPart;
+    this.begun = this.send();
+  }
+
+  /** Reports soon, because something has changed. */
+  poke(): void {
+    this.hasChanges = true;
+    if (this.inFlight === undefined && this.failures === 0) this.schedule(Math.max(0, this.sentAt + this.coalesceMs - performance.now()));
+  }
+
+  /** Sends one last report. Settles when it was answered or refused, or after `timeout` milliseconds. */
+  async farewell(timeout: number): Promise<void> {
+    this.isStopped = true;
+    clearTimeout(this.timer);
+    this.inFlight?.abort();
     try {
-      await post(options, answerTimeout, abort.signal);
-      if (failures > 0) log('info', 'report.resumed', { after: failures });
-      failures = 0;
+      await post(this.options, timeout, undefined);
     } catch (error) {
-      failures += 1;
-      if (failures === 1 && !ended) log('warn', 'report.failed', { server: `${options.server}:${options.port}`, reason: sentence(error) });
+      this.options.log('warn', 'report.failed', { server: `${this.options.server}:${this.options.port}`, reason: sentence(error) });
     }
-    busy = undefined;
-    schedule(failures > 0 ? backOff(failures, interval, Math.random()) : news ? gather : interval);
-  };
+  }
 
-  return {
-    begun: send(),
-    poke() {
-      news = true;
-      if (busy === undefined && failures === 0) schedule(Math.max(0, sentAt + gather - performance.now()));
-    },
-    async farewell(timeout) {
-      ended = true;
-      clearTimeout(timer);
-      busy?.abort();
-      try {
-        await post(options, timeout, undefined);
-      } catch (error) {
-        log('warn', 'report.failed', { server: `${options.server}:${options.port}`, reason: sentence(error) });
-      }
-    },
-  };
+  private schedule(delay: number): void {
+    clearTimeout(this.timer);
+    if (!this.isStopped) this.timer = setTimeout(() => void this.send(), delay);
+  }
+
+  private async send(): Promise<void> {
+    const abort = new AbortController();
+    this.inFlight = abort;
+    this.hasChanges = false;
+    this.sentAt = performance.now();
+    try {
+      await post(this.options, answerTimeout, abort.signal);
+      if (this.failures > 0) this.options.log('info', 'report.resumed', { after: this.failures });
+      this.failures = 0;
+    } catch (error) {
+      this.failures += 1;
+      if (this.failures === 1 && !this.isStopped)
+        this.options.log('warn', 'report.failed', { server: `${this.options.server}:${this.options.port}`, reason: sentence(error) });
+    }
+    this.inFlight = undefined;
+    this.schedule(this.failures > 0 ? backOff(this.failures, this.options.interval, Math.random()) : this.hasChanges ? this.coalesceMs : this.options.interval);
+  }
 }
 
 /**

@@ -20,120 +20,130 @@ const idleFor = 60_000;
 /** Most questions that may wait for answers on one stream. */
 const waitingMax = 1024;
 
-export interface Asking {
-  /**
-   * Asks a question and returns the answer. Throws the error of the other side; `FarmError` `link.down` if the question was not sent, and `link.cut` if it is
-   * unknown what became of it.
-   */
-  ask(name: string, body: unknown): Promise<unknown>;
-  /**
-   * Returns true if the other side is there: because it has said something lately, or because it answers a question that costs it nothing. Closes the stream if
-   * not.
-   */
-  isThere(): Promise<boolean>;
-  close(): void;
-}
-
 interface Waiting {
   readonly settle: (answer: () => unknown) => void;
 }
 
 /**
- * `stream`: a stream that the other side has accepted. `patience`: time in which a node that is there answers, in milliseconds. `onClosed`: called when no more
+ * `stream`: a stream that the other side has accepted. `pingTimeoutMs`: time in which a node that is there answers, in milliseconds. `onClosed`: called when no more
  * questions can go over the stream.
  */
-export function asking(stream: Duplex, node: number, patience: number, onClosed: () => void): Asking {
-  const read = frameReader();
-  const waiting = new Map<number, Waiting>();
-  let last = 0;
-  let heardAt = performance.now();
-  let proof: Promise<boolean> | undefined;
-  let isOver = false;
-  let idle = setTimeout(() => close('it was idle'), idleFor).unref();
-  const looks = setInterval(() => (waiting.size > 0 ? void isThere() : undefined), lookEvery).unref();
+export class Asking {
+  private readonly stream: Duplex;
+  private readonly node: number;
+  private readonly pingTimeoutMs: number;
+  private readonly onClosed: () => void;
+  private readonly readFrames = frameReader();
+  private readonly pending = new Map<number, Waiting>();
+  private lastRequestNumber = 0;
+  private lastDataAt = performance.now();
+  private pendingPing: Promise<boolean> | undefined;
+  private isClosed = false;
+  private idleTimer: NodeJS.Timeout;
+  private readonly pingTimer: NodeJS.Timeout;
 
-  stream.on('error', (error) => close(sentence(error)));
-  stream.on('end', () => close('the connection was closed'));
-  stream.on('close', () => close('the connection was closed'));
-  stream.on('data', (chunk: Buffer) => {
-    heardAt = performance.now();
-    try {
-      for (const value of read(chunk)) heard(value);
-    } catch (error) {
-      close(sentence(error));
-    }
-  });
-  if (stream.destroyed) close('the connection was closed');
+  constructor(stream: Duplex, node: number, pingTimeoutMs: number, onClosed: () => void) {
+    this.stream = stream;
+    this.node = node;
+    this.pingTimeoutMs = pingTimeoutMs;
+    this.onClosed = onClosed;
+    this.idleTimer = setTimeout(() => this.disconnect('it was idle'), idleFor).unref();
+    this.pingTimer = setInterval(() => (this.pending.size > 0 ? void this.isThere() : undefined), lookEvery).unref();
+    stream.on('error', (error) => this.disconnect(sentence(error)));
+    stream.on('end', () => this.disconnect('the connection was closed'));
+    stream.on('close', () => this.disconnect('the connection was closed'));
+    stream.on('data', (chunk: Buffer) => {
+      this.lastDataAt = performance.now();
+      try {
+        for (const value of this.readFrames(chunk)) this.handleReply(value);
+      } catch (error) {
+        this.disconnect(sentence(error));
+      }
+    });
+    if (stream.destroyed) this.disconnect('the connection was closed');
+  }
 
-  function heard(value: unknown): void {
+  /**
+   * Asks a question and returns the answer. Throws the error of the other side; `FarmError` `link.down` if the question was not sent, and `link.cut` if it is
+   * unknown what became of it.
+   */
+  ask(name: string, body: unknown): Promise<unknown> {
+    return this.request(name, body, answerPatience);
+  }
+
+  /**
+   * Returns true if the other side is there: because it has said something lately, or because it answers a question that costs it nothing. Closes the stream if
+   * not.
+   */
+  async isThere(): Promise<boolean> {
+    if (this.isClosed || performance.now() - this.lastDataAt < freshFor) return !this.isClosed;
+    this.pendingPing ??= this.ping();
+    return this.pendingPing;
+  }
+
+  close(): void {
+    this.disconnect('the agent of this node is ending');
+  }
+
+  private handleReply(value: unknown): void {
     const answer = readAnswer(value);
-    const asked = answer.number === undefined ? undefined : waiting.get(answer.number);
+    const asked = answer.number === undefined ? undefined : this.pending.get(answer.number);
     asked?.settle(() => {
       if (!('code' in answer)) return answer.value;
       throw new FarmError(answer.code, answer.message, answer.hint);
     });
   }
 
-  function close(why: string): void {
-    if (isOver) return;
-    isOver = true;
-    clearTimeout(idle);
-    clearInterval(looks);
-    onClosed();
-    stream.destroy();
-    for (const { settle } of [...waiting.values()]) settle(() => cut(why));
+  private disconnect(why: string): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
+    clearTimeout(this.idleTimer);
+    clearInterval(this.pingTimer);
+    this.onClosed();
+    this.stream.destroy();
+    for (const { settle } of [...this.pending.values()]) settle(() => this.throwDisconnected(why));
   }
 
-  function cut(why: string): never {
-    throw new FarmError('link.cut', `the connection to node ${node} broke before it answered: ${why}`, 'is the node up? mosctl status');
+  private throwDisconnected(why: string): never {
+    throw new FarmError('link.cut', `the connection to node ${this.node} broke before it answered: ${why}`, 'is the node up? mosctl status');
   }
 
-  function ask(name: string, body: unknown, most: number): Promise<unknown> {
-    if (isOver)
-      return Promise.reject(new FarmError('link.down', `node ${node} cannot be reached: the connection was closed`, 'mosctl status says whether it is up'));
-    if (waiting.size >= waitingMax)
-      return Promise.reject(new FarmError('link.refused', `node ${node} has ${waitingMax} questions to answer`, 'try again later'));
-    last += 1;
-    const number = last;
+  private request(name: string, body: unknown, timeoutMs: number): Promise<unknown> {
+    if (this.isClosed)
+      return Promise.reject(
+        new FarmError('link.down', `node ${this.node} cannot be reached: the connection was closed`, 'mosctl status says whether it is up'),
+      );
+    if (this.pending.size >= waitingMax)
+      return Promise.reject(new FarmError('link.refused', `node ${this.node} has ${waitingMax} questions to answer`, 'try again later'));
+    this.lastRequestNumber += 1;
+    const number = this.lastRequestNumber;
     const bytes = encodeFrame({ number, name, body });
     return new Promise((resolve, reject) => {
-      const late = setTimeout(() => waiting.get(number)?.settle(() => cut(`no answer in ${most} ms`)), most);
+      const late = setTimeout(() => this.pending.get(number)?.settle(() => this.throwDisconnected(`no answer in ${timeoutMs} ms`)), timeoutMs);
       const settle = (answer: () => unknown) => {
         clearTimeout(late);
-        waiting.delete(number);
-        if (waiting.size === 0 && !isOver) idle = setTimeout(() => close('it was idle'), idleFor).unref();
+        this.pending.delete(number);
+        if (this.pending.size === 0 && !this.isClosed) this.idleTimer = setTimeout(() => this.disconnect('it was idle'), idleFor).unref();
         try {
           resolve(answer());
         } catch (error) {
           reject(error as FarmError | WireError);
         }
       };
-      waiting.set(number, { settle });
-      clearTimeout(idle);
-      stream.write(bytes);
+      this.pending.set(number, { settle });
+      clearTimeout(this.idleTimer);
+      this.stream.write(bytes);
     });
   }
 
-  async function prove(): Promise<boolean> {
+  private async ping(): Promise<boolean> {
     try {
-      await ask(hereName, null, patience);
+      await this.request(hereName, null, this.pingTimeoutMs);
     } catch (error) {
       // Anything that the node has said meanwhile shows that it is there.
-      if (performance.now() - heardAt >= patience) close(sentence(error));
+      if (performance.now() - this.lastDataAt >= this.pingTimeoutMs) this.disconnect(sentence(error));
     }
-    proof = undefined;
-    return !isOver;
+    this.pendingPing = undefined;
+    return !this.isClosed;
   }
-
-  async function isThere(): Promise<boolean> {
-    if (isOver || performance.now() - heardAt < freshFor) return !isOver;
-    proof ??= prove();
-    return proof;
-  }
-
-  return {
-    ask: (name, body) => ask(name, body, answerPatience),
-    isThere,
-    close: () => close('the agent of this node is ending'),
-  };
 }

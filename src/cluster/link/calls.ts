@@ -3,7 +3,7 @@
 import type { Duplex } from 'node:stream';
 import { FarmError, sentence, WireError } from '../../base/errors.ts';
 import { type Answer, type Question, readAnswer, readQuestion } from '../messages/envelope.ts';
-import { type Asking, asking, hereName } from './asking.ts';
+import { Asking, hereName } from './asking.ts';
 import { firstFrame } from './first-frame.ts';
 import { encodeFrame, frameReader } from './frames.ts';
 import type { Link } from './link.ts';
@@ -102,7 +102,7 @@ export function calls({ open, serve, addressOf, patience, fault }: CallsOptions)
     const forget = () => {
       if (streams.get(node)?.made === made) streams.delete(node);
     };
-    const made: Promise<Asking> = open(node, purpose, {}).then((stream) => asking(stream, node, patience, forget));
+    const made: Promise<Asking> = open(node, purpose, {}).then((stream) => new Asking(stream, node, patience, forget));
     made.catch(forget);
     streams.set(node, { address: addressOf(node), made });
     return made;

@@ -5,7 +5,7 @@ import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { backOff, startReporter } from '../../../src/agent/reports/report.ts';
+import { backOff, Reporter } from '../../../src/agent/reports/report.ts';
 import type { AgentReport } from '../../../src/cluster/messages/server/report.ts';
 
 describe('the pause after a failure', () => {
@@ -55,7 +55,7 @@ describe('a reporter', () => {
       response.writeHead(bad >= 0 ? 503 : 204).end();
     }).listen(0, '127.0.0.1');
     await once(server, 'listening');
-    const reporter = startReporter({
+    const reporter = new Reporter({
       server: '127.0.0.1',
       port: (server.address() as AddressInfo).port,
       interval: 50,
@@ -76,7 +76,7 @@ describe('a reporter', () => {
     await once(server, 'listening');
     const events: string[] = [];
     const log = (_level: string, _event: string, fields?: Readonly<Record<string, unknown>>) => events.push(String(fields?.['reason']));
-    const reporter = startReporter({ server: '127.0.0.1', port: (server.address() as AddressInfo).port, interval: 50, report: () => report, log });
+    const reporter = new Reporter({ server: '127.0.0.1', port: (server.address() as AddressInfo).port, interval: 50, report: () => report, log });
     await once(server, 'request');
     await reporter.farewell(100);
     expect(events).toEqual(['no answer within 100 ms']);

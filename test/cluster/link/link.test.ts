@@ -9,7 +9,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { type Ipv4, ipv4 } from '../../../src/base/addresses.ts';
 import { duplexPair } from '../../../src/base/duplex-pair.ts';
 import { FarmError, WireError } from '../../../src/base/errors.ts';
-import { asking } from '../../../src/cluster/link/asking.ts';
+import { Asking } from '../../../src/cluster/link/asking.ts';
 import { decodeFrame, encodeFrame, frameBytesMax, frameReader } from '../../../src/cluster/link/frames.ts';
 import { admitted, formatIdentity, keyName, parseIdentity } from '../../../src/cluster/link/identity.ts';
 import { isChachaFaster } from '../../../src/cluster/link/suites.ts';
@@ -216,7 +216,7 @@ describe('a call', () => {
     vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] });
     try {
       const [near, far] = duplexPair();
-      const powerless = asking(near, 2, 1000, () => {});
+      const powerless = new Asking(near, 2, 1000, () => {});
       far.resume(); // the node takes the question and stays silent
       expect(await powerless.isThere()).toBe(true);
       await vi.advanceTimersByTimeAsync(5000);

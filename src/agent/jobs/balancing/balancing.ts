@@ -14,8 +14,7 @@ import { lookAtObstacles, ruleJob } from '../job/hosted.ts';
 import type { Hosting } from '../job/hosting.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import { rounds } from '../job/this-node.ts';
-import type { Driver, DriverOptions } from '../moves/driver.ts';
-import { openDriver } from '../moves/driver.ts';
+import { type DriverOptions, MigrationDriver } from '../moves/driver.ts';
 import { jobMeter } from './measuring.ts';
 import type { MachineNow, Scene } from './own.ts';
 import { contention, ownersPart, ownOf } from './own.ts';
@@ -59,7 +58,7 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     views: options.views,
     underWay: () => driver.underWay(),
   };
-  const driver: Driver = openDriver(node, hosting, {
+  const driver: MigrationDriver = new MigrationDriver(node, hosting, {
     ...{ incarnation: options.incarnation, fault: options.fault },
     verdict: (from, offered) => (ended ? 'late' : admit(scene.own(), scene.jobs(), scene.underWay(), from, offered)),
     onMoved({ plain, total }) {

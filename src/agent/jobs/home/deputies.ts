@@ -11,8 +11,7 @@ import type { BeginningOptions, Fresh } from './beginning.ts';
 import { beginJob } from './beginning.ts';
 import type { Caller } from './caller.ts';
 import { makeDeputiesDirectory, removeEntry, watchDeputies } from './deputies-directory.ts';
-import type { Deputy } from './deputy.ts';
-import { callerOf, openDeputy } from './deputy.ts';
+import { callerOf, Deputy } from './deputy.ts';
 import { drainedByDeputy, isShortage } from './deputy-files.ts';
 import type { Home } from './home.ts';
 import { lostStatus } from './home.ts';
@@ -77,7 +76,7 @@ export function takeDeputies(node: ThisNode, home: Home, options: DeputiesOption
 
   function open(path: string, caller: Caller): Deputy {
     const id = jobIdOf(self, caller);
-    const deputy = openDeputy(path, caller, {
+    const deputy = new Deputy(path, caller, {
       ready(streams, window) {
         begin(deputy, { id, caller, streams, window }).catch((error: unknown) => {
           if (isClosed) return; // the job may have begun all the same: the next agent waits for it

@@ -2,14 +2,14 @@
 // A deputy outlives agents.
 import { readFileSync, readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { createInterface } from 'node:readline';
+import { createInterface, type Interface } from 'node:readline';
 import { type FarmError, sentence } from '../../../base/errors.ts';
 import type { StreamKind, Window } from '../../../cluster/messages/job-spec.ts';
 import type { Ended } from '../../../cluster/messages/streams.ts';
 import { endProcess } from '../criu/body.ts';
 import { isInFront, statOf, textNow } from '../criu/processes.ts';
 import type { HomeStreamsState } from '../job/kept-streams.ts';
-import { type HomeStreams, homeStreams } from '../streams/home-streams.ts';
+import { HomeStreams } from '../streams/home-streams.ts';
 import { type Caller, readCaller } from './caller.ts';
 import { removeEntry } from './deputies-directory.ts';
 import { openDeputyFiles } from './deputy-files.ts';
@@ -30,137 +30,148 @@ export interface DeputyEvents {
   readonly fault: (why: string) => void;
 }
 
-export type Deputy = ReturnType<typeof openDeputy>;
+/** The agent's connection to a deputy. The constructor throws `FarmError` `job.files`. */
+export class Deputy {
+  private readonly directory: string;
+  private readonly caller: Caller;
+  private readonly events: DeputyEvents;
+  private readonly files: ReturnType<typeof openDeputyFiles>;
+  private homeStreams: HomeStreams | undefined;
+  private isFinished = false;
+  private isDisconnected = false;
+  private awaitsForeground = false;
+  /** True while the job is stopped with its deputy. */
+  private isStopped = false;
+  /** True if the deputy process was stopped at the previous poll. */
+  private wasDeputyStopped = false;
+  private readonly lines: Interface;
+  private unreadInput: Buffer | undefined;
 
-/** Throws `FarmError` `job.files`. */
-export function openDeputy(directory: string, caller: Caller, events: DeputyEvents) {
-  const { pid } = caller;
-  const files = openDeputyFiles(directory, caller.uid);
-  let streams: HomeStreams | undefined;
-  let isOver = false;
-  let isGone = false;
-  let waitsForFront = false;
-  /** True while the job is stopped with its deputy. `stood`: the kernel had stopped the deputy at the last look. */
-  let isStopped = false;
-  let stood = false;
+  constructor(directory: string, caller: Caller, events: DeputyEvents) {
+    this.directory = directory;
+    this.caller = caller;
+    this.events = events;
+    this.files = openDeputyFiles(directory, caller.uid);
+    this.lines = createInterface({ input: this.files.control, crlfDelay: Number.POSITIVE_INFINITY });
+    this.lines.on('line', (line) => (line.length > lineMax ? undefined : this.handleLine(line.split(' '))));
+    this.files.control.on('close', () => this.handleExit());
+  }
 
-  const lines = createInterface({ input: files.control, crlfDelay: Number.POSITIVE_INFINITY });
-  lines.on('line', (line) => (line.length > lineMax ? undefined : said(line.split(' '))));
-  files.control.on('close', gone);
+  get isGone(): boolean {
+    return this.isDisconnected;
+  }
 
-  function said([word, ...words]: readonly string[]): void {
-    if (word === 'ready' && streams === undefined) ready(words);
-    else if (word === 'background') waitsForFront = true;
+  get streams(): HomeStreams | undefined {
+    return this.homeStreams;
+  }
+
+  /** Ends the deputy with this status. The message of `error` goes to its standard error. */
+  end(status: number, error?: FarmError): void {
+    if (this.isFinished) return;
+    const pipes = this.files.settle();
+    const stream = pipes.errors ?? pipes.output;
+    this.homeStreams?.close();
+    if (error !== undefined && !stream.destroyed)
+      stream.write(`${this.caller.name}: ${sentence(error)}\n${error.hint === undefined ? '' : `  ${error.hint}\n`}`);
+    this.finish(status);
+  }
+
+  /** Checks if the deputy lives, and if it has come to the foreground. */
+  look(): void {
+    const stat = statOf(this.caller.pid);
+    if (stat?.start !== this.caller.start) {
+      // The FIFOs of a deputy that was never ready do not end with it.
+      this.files.control.destroy();
+      this.handleExit();
+      return;
+    }
+    this.forwardSigstop(stat.state === 'T');
+    if (!this.awaitsForeground || !isInFront(stat)) return;
+    this.awaitsForeground = false;
+    this.sendSignal('SIGCONT');
+  }
+
+  /** Leaves the deputy to the next agent. Returns the state of the streams for that agent, or undefined if nothing has been read from the deputy. */
+  async leave(): Promise<HomeStreamsState | undefined> {
+    const left = this.isFinished ? undefined : await this.homeStreams?.leave(() => this.close());
+    this.close();
+    return left;
+  }
+
+  private handleLine([word, ...words]: readonly string[]): void {
+    if (word === 'ready' && this.homeStreams === undefined) this.handleReady(words);
+    else if (word === 'background') this.awaitsForeground = true;
     else if (word === 'size') {
       const window = windowOf(words);
-      if (window !== undefined) streams?.control({ window });
+      if (window !== undefined) this.homeStreams?.control({ window });
     } else if (word === 'signal') {
       const signal = passed.find((name) => name === `SIG${words[0]}`);
       if (signal === undefined) return;
-      streams?.control({ signal });
-      if (signal === 'SIGTSTP' || signal === 'SIGCONT') stopped(signal === 'SIGTSTP');
+      this.homeStreams?.control({ signal });
+      if (signal === 'SIGTSTP' || signal === 'SIGCONT') this.setStopped(signal === 'SIGTSTP');
     }
   }
 
-  function stopped(now: boolean): void {
-    isStopped = now;
-    events.stopped(now);
+  private setStopped(now: boolean): void {
+    this.isStopped = now;
+    this.events.stopped(now);
   }
 
   /**
    * Passes on SIGSTOP, which cannot be trapped, so the deputy does not report it. A deputy that stops itself has reported that before; by the second look the
    * report has been read.
    */
-  function passStop(stands: boolean): void {
-    if (stands && stood && !isStopped && streams !== undefined) {
-      streams.control({ signal: 'SIGSTOP' });
-      stopped(true);
+  private forwardSigstop(isDeputyStopped: boolean): void {
+    if (isDeputyStopped && this.wasDeputyStopped && !this.isStopped && this.homeStreams !== undefined) {
+      this.homeStreams.control({ signal: 'SIGSTOP' });
+      this.setStopped(true);
     }
-    stood = stands;
+    this.wasDeputyStopped = isDeputyStopped;
   }
 
-  function ready([word, ...size]: readonly string[]): void {
+  private handleReady([word, ...size]: readonly string[]): void {
     const kind = (['terminal', 'merged', 'separate'] as const).find((name) => name === word);
-    if (kind === undefined || isOver) return; // the deputy was refused before it was ready
-    const pipes = files.settle();
-    streams = homeStreams({
+    if (kind === undefined || this.isFinished) return; // the deputy was refused before it was ready
+    const pipes = this.files.settle();
+    this.homeStreams = new HomeStreams({
       pipes,
-      onStopped: () => tell('SIGTSTP'),
-      onEnded(ended) {
-        finish(ended.status);
-        events.ended(ended);
+      onStopped: () => this.sendSignal('SIGTSTP'),
+      onEnded: (ended) => {
+        this.finish(ended.status);
+        this.events.ended(ended);
       },
-      onFault: events.fault,
+      onFault: this.events.fault,
     });
-    events.ready(kind, windowOf(size));
+    this.events.ready(kind, windowOf(size));
   }
 
-  function finish(status: number): void {
-    if (isOver) return;
-    isOver = true;
-    files.finish(status);
+  private finish(status: number): void {
+    if (this.isFinished) return;
+    this.isFinished = true;
+    this.files.finish(status);
   }
 
-  function gone(): void {
-    if (isGone) return;
-    isGone = true;
-    lines.close();
-    removeEntry(directory);
+  private handleExit(): void {
+    if (this.isDisconnected) return;
+    this.isDisconnected = true;
+    this.lines.close();
+    removeEntry(this.directory);
     // The job ends with its deputy: nobody is left to hear of it.
-    if (!isOver) streams?.control({ signal: 'SIGKILL' });
-    events.gone();
+    if (!this.isFinished) this.homeStreams?.control({ signal: 'SIGKILL' });
+    this.events.gone();
   }
 
-  let closed: Buffer | undefined;
-  function close(): Buffer {
-    isGone = true;
-    lines.close();
-    closed ??= files.close();
-    return closed;
+  private close(): Buffer {
+    this.isDisconnected = true;
+    this.lines.close();
+    this.unreadInput ??= this.files.close();
+    return this.unreadInput;
   }
 
   /** Sends a signal to the process, unless its pid belongs to another process by now. */
-  function tell(signal: NodeJS.Signals): void {
-    if (statOf(pid)?.start === caller.start) endProcess(pid, signal);
+  private sendSignal(signal: NodeJS.Signals): void {
+    if (statOf(this.caller.pid)?.start === this.caller.start) endProcess(this.caller.pid, signal);
   }
-
-  return {
-    get isGone(): boolean {
-      return isGone;
-    },
-    get streams(): HomeStreams | undefined {
-      return streams;
-    },
-    /** Ends the deputy with this status. The message of `error` goes to its standard error. */
-    end(status: number, error?: FarmError): void {
-      if (isOver) return;
-      const pipes = files.settle();
-      const stream = pipes.errors ?? pipes.output;
-      streams?.close();
-      if (error !== undefined && !stream.destroyed) stream.write(`${caller.name}: ${sentence(error)}\n${error.hint === undefined ? '' : `  ${error.hint}\n`}`);
-      finish(status);
-    },
-    /** Checks if the deputy lives, and if it has come to the foreground. */
-    look(): void {
-      const stat = statOf(pid);
-      if (stat?.start !== caller.start) {
-        // The FIFOs of a deputy that was never ready do not end with it.
-        files.control.destroy();
-        gone();
-        return;
-      }
-      passStop(stat.state === 'T');
-      if (!waitsForFront || !isInFront(stat)) return;
-      waitsForFront = false;
-      tell('SIGCONT');
-    },
-    /** Leaves the deputy to the next agent. Returns the state of the streams for that agent, or undefined if nothing has been read from the deputy. */
-    async leave(): Promise<HomeStreamsState | undefined> {
-      const left = isOver ? undefined : await streams?.leave(close);
-      close();
-      return left;
-    },
-  };
 }
 
 function windowOf([rows = '', columns = '']: readonly string[]): Window | undefined {

@@ -11,91 +11,102 @@ import type { Fault } from './departure.ts';
 import { readerOf, write } from './lines.ts';
 import { receivePages } from './tunnel.ts';
 
-export type Arrival = ReturnType<typeof arrive>;
-
-export interface ArrivalOptions {
+export interface IncomingMigrationOptions {
   readonly engine: Pick<JobEngine, 'receive'>;
   readonly fault: Fault;
   /** Settles when older copies of the job have been cleared away here. */
   readonly after: Promise<unknown>;
-  /** Called when the whole job is here and stands, or with the reason why it cannot be received. */
+  /** Called when the job is restored and frozen, or with the reason why it cannot be received. */
   readonly onOver: (why?: string) => void;
 }
 
-export function arrive(header: MoveHeader, stream: Duplex, { engine, fault, after, onOver }: ArrivalOptions) {
-  const { spec } = header;
-  let arriving: ArrivingJob | undefined;
-  let positions: StreamPositions | undefined;
-  let isSettled = false;
+/** Starts receiving a job when constructed. The handshake ends it with `run` or `drop`. */
+export class IncomingMigration {
+  readonly header: MoveHeader;
+  private readonly stream: Duplex;
+  private readonly options: IncomingMigrationOptions;
+  private arriving: ArrivingJob | undefined;
+  private positions: StreamPositions | undefined;
+  /** True once `run` or `drop` has been called. */
+  private isDecided = false;
+  /** Resolves when the engine is ready for pages. */
+  private readonly prepared: Promise<ArrivingJob>;
+  /** Resolves when the job is restored and frozen, or the transfer has failed. */
+  private readonly finished: Promise<void>;
 
-  const begun = after.then(async () => {
-    await fault('receive', spec.id);
-    arriving = await engine.receive(spec);
-    return arriving;
-  });
+  constructor(header: MoveHeader, stream: Duplex, options: IncomingMigrationOptions) {
+    this.header = header;
+    this.stream = stream;
+    this.options = options;
+    this.prepared = options.after.then(async () => {
+      await options.fault('receive', header.spec.id);
+      this.arriving = await options.engine.receive(header.spec);
+      return this.arriving;
+    });
+    this.finished = this.receive().then(
+      async () => {
+        options.onOver();
+        await this.sendFinalReply({ ok: true }); // only now: the source may act on this reply at once
+      },
+      async (error: unknown) => {
+        const code = error instanceof FarmError || error instanceof WireError ? error.code : (systemCode(error) ?? 'move.broken');
+        await this.sendFinalReply({ ok: false, code, why: sentence(error) });
+        options.onOver(sentence(error));
+      },
+    );
+  }
 
-  async function receive(): Promise<void> {
-    const standing = await begun;
-    await write(stream, progressLine({ ok: true }));
-    const reader = readerOf(stream);
+  /** Takes a stream of the job's pages. If that fails, criu at the source sees that nobody listens. */
+  pages(pages: Duplex): void {
+    void this.forwardPages(pages).catch(() => pages.destroy());
+  }
+
+  /** Resumes the job on this node. On failure, discards it and rejects. */
+  async run(): Promise<{ readonly job: RunningJob; readonly positions: StreamPositions }> {
+    this.isDecided = true;
+    await this.finished;
+    if (this.arriving === undefined || this.positions === undefined) throw new FarmError('move.broken', 'it is not here');
+    try {
+      await this.options.fault('run', this.header.spec.id);
+      return { job: await this.arriving.run(), positions: this.positions };
+    } catch (error) {
+      await this.arriving.drop();
+      throw error;
+    }
+  }
+
+  /** Discards the job instead of running it. Resolves when the cleanup is complete. */
+  async drop(): Promise<void> {
+    this.isDecided = true;
+    this.stream.destroy();
+    await this.finished;
+    await this.arriving?.drop();
+  }
+
+  private async receive(): Promise<void> {
+    const job = await this.prepared;
+    await write(this.stream, progressLine({ ok: true }));
+    const reader = readerOf(this.stream);
     const head = await reader.line(readImagesHead);
     const images = await reader.block(head.images);
     const unread = await reader.block(head.unread);
-    await fault('restore', spec.id);
-    arriving = undefined; // if it cannot be restored nothing is left to be dropped
+    await this.options.fault('restore', this.header.spec.id);
+    this.arriving = undefined; // a failed restore cleans up after itself
     const large = head.large.map((image) => ({ ...image, pieces: () => reader.pieces(image.bytes) }));
-    await standing.restore(images, unread, large);
-    arriving = standing;
-    ({ positions } = head);
+    await job.restore(images, unread, large);
+    this.arriving = job;
+    this.positions = head.positions;
   }
 
   /** Closes the stream after this answer: nobody reads from it any more, so this node would never see the source close its end. */
-  async function answerLast(progress: Progress): Promise<void> {
-    await write(stream, progressLine(progress)).catch(() => {}); // the handshake tells the source, too
-    stream.end(() => stream.destroy());
+  private async sendFinalReply(progress: Progress): Promise<void> {
+    await write(this.stream, progressLine(progress)).catch(() => {}); // the handshake tells the source, too
+    this.stream.end(() => this.stream.destroy());
   }
 
-  const over = receive().then(
-    async () => {
-      onOver();
-      await answerLast({ ok: true }); // a source that hears this must not find this node without the job
-    },
-    async (error: unknown) => {
-      const code = error instanceof FarmError || error instanceof WireError ? error.code : (systemCode(error) ?? 'move.broken');
-      await answerLast({ ok: false, code, why: sentence(error) });
-      onOver(sentence(error));
-    },
-  );
-
-  async function carry(pages: Duplex): Promise<void> {
-    await begun;
-    if (arriving === undefined || isSettled) throw new FarmError('move.broken', 'no job is awaited');
-    await receivePages(pages, await arriving.listen());
+  private async forwardPages(pages: Duplex): Promise<void> {
+    await this.prepared;
+    if (this.arriving === undefined || this.isDecided) throw new FarmError('move.broken', 'no job is awaited');
+    await receivePages(pages, await this.arriving.listen());
   }
-
-  return {
-    ...header,
-    /** Takes a stream of the job's pages. If that fails, criu at the source sees that nobody listens. */
-    pages: (pages: Duplex): void => void carry(pages).catch(() => pages.destroy()),
-    /** Lets the job run here. Rejects if it could not be run; nothing is left then. */
-    async run(): Promise<{ readonly job: RunningJob; readonly positions: StreamPositions }> {
-      isSettled = true;
-      await over;
-      if (arriving === undefined || positions === undefined) throw new FarmError('move.broken', 'it is not here');
-      try {
-        await fault('run', spec.id);
-        return { job: await arriving.run(), positions };
-      } catch (error) {
-        await arriving.drop();
-        throw error;
-      }
-    },
-    /** Gives up the job, in place of `run`. Settles when nothing is left of it here. */
-    async drop(): Promise<void> {
-      isSettled = true;
-      stream.destroy();
-      await over;
-      await arriving?.drop();
-    },
-  };
 }

@@ -1,5 +1,5 @@
-// Moves a job away: copies its memory while it runs, then freezes it and sends the rest.
-// The job stands here until the handshake says which node may run it.
+// The source side of a migration: pre-copies a job's memory, then freezes the job and sends the rest.
+// The job stays frozen here until the handshake decides which node may run it.
 
 import type { Duplex } from 'node:stream';
 import { FarmError, sentence } from '../../../base/errors.ts';
@@ -8,6 +8,7 @@ import type { MoveId } from '../../../cluster/balancing/handshake.ts';
 import { anotherRound } from '../../../cluster/balancing/precopy.ts';
 import { ask } from '../../../cluster/link/link.ts';
 import { bootCall } from '../../../cluster/messages/locks.ts';
+import type { StreamPositions } from '../../../cluster/messages/luggage.ts';
 import { type ImagesHead, type MoveHeader, movePurpose, type PagesHeader, pagesPurpose, readProgress } from '../../../cluster/messages/moves.ts';
 import { type Hosted, hasOutgrownOffer, luggageOf } from '../job/hosted.ts';
 import type { ThisNode } from '../job/this-node.ts';
@@ -40,9 +41,7 @@ export interface MoveFigures extends Carried {
  */
 type Part = 'open' | 'copy' | 'dump' | 'detach' | 'send' | 'restore' | 'begin' | 'discard';
 
-export type Departure = ReturnType<typeof depart>;
-
-export interface DepartureOptions {
+export interface OutgoingMigrationOptions {
   readonly to: number;
   readonly move: MoveId;
   readonly precopy: boolean;
@@ -51,164 +50,211 @@ export interface DepartureOptions {
   readonly onFailed: (why: string) => void;
 }
 
-export function depart({ link, now, whyJobsStay }: ThisNode, hosted: Hosted, options: DepartureOptions) {
-  const { to, move, fault } = options;
-  const { job, attached } = hosted;
-  const { id } = job.spec;
-  const began = now();
-  const carried: Carried = { plain: 0, sent: 0 };
-  const weighing = { now: notWeighed };
-  let control: Duplex | undefined;
-  let pages: Duplex | undefined;
-  /** The next stream of pages, which is opened while other work goes on. */
-  let next: Promise<Sending> | undefined;
-  let sending: Sending | undefined;
-  let frozen: FrozenJob | undefined;
-  let frozenAt = 0;
-  /** True once nothing is handed to the job any more, but kept for wherever it goes on. `detached`: the job's streams have ended here. */
-  let paused = false;
-  let detached = false;
-  let cancelled = false;
-  const rounds: Round[] = [];
-  const parts: Partial<Record<Part, number>> = {};
-  let given: Promise<void> | undefined;
+/**
+ * How far a migration has come, and so what `keep` has to undo. `running`: the job is untouched. `paused`: its input
+ * and signals are queued for the node on which it continues. `detached`: its streams are closed on this node.
+ */
+type Phase = 'running' | 'paused' | 'detached';
 
-  const goOn = (): void => {
-    if (cancelled) throw new FarmError('move.withdrawn', 'the move was withdrawn');
-  };
+/** Starts sending a job when constructed. The handshake ends it with `keep`, or with `give` and `discard`. */
+export class OutgoingMigration {
+  readonly hosted: Hosted;
+  private readonly node: ThisNode;
+  private readonly options: OutgoingMigrationOptions;
+  private phase: Phase = 'running';
+  private isCancelled = false;
+  /** Resolves when the transfer has succeeded or failed. */
+  private readonly finished: Promise<void>;
+  private frozen: FrozenJob | undefined;
+  private handover: Promise<void> | undefined;
 
-  const passed = (part: Part): void => {
-    parts[part] = Math.round(now() - began);
-  };
+  private controlStream: Duplex | undefined;
+  private pageStream: Duplex | undefined;
+  private pageSender: Sending | undefined;
+  /** The sender for the first dump, opened while the target prepares. */
+  private firstPageSender: Promise<Sending> | undefined;
+  private readonly compression = { now: notWeighed };
 
-  const openPages = async (): Promise<Sending> => {
-    goOn();
-    pages = await link.open(to, pagesPurpose, { move } satisfies PagesHeader);
-    if (cancelled) pages.destroy();
-    return sendPages(pages, carried, weighing, now);
-  };
+  private readonly startedAt: number;
+  private frozenAt = 0;
+  private readonly bytes: Carried = { plain: 0, sent: 0 };
+  private readonly rounds: Round[] = [];
+  private readonly timings: Partial<Record<Part, number>> = {};
 
-  /** Runs criu once, with the pages going to the target. */
-  const carry = async <Value>(dump: (pages: TakePages) => Promise<Value>): Promise<Value> => {
-    goOn();
-    const opening = next ?? openPages();
-    next = undefined;
-    sending = await opening;
+  constructor(node: ThisNode, hosted: Hosted, options: OutgoingMigrationOptions) {
+    this.node = node;
+    this.hosted = hosted;
+    this.options = options;
+    this.startedAt = node.now();
+    this.finished = this.transfer().catch((error: unknown) => {
+      this.controlStream?.destroy();
+      options.onFailed(sentence(error));
+    });
+  }
+
+  /** Records that the target may run the job. Must be awaited before the target is told. */
+  give(): Promise<void> {
+    if (this.frozen === undefined) return Promise.reject(new FarmError('move.broken', 'it does not stand yet'));
+    this.handover ??= this.frozen.give(this.options.to).catch((error: unknown) => {
+      this.handover = undefined; // the handshake retries
+      throw error;
+    });
+    return this.handover;
+  }
+
+  /** Cancels the migration. Resolves when the job runs on this node again. */
+  async keep(): Promise<void> {
+    this.isCancelled = true;
+    this.controlStream?.destroy();
+    this.pageStream?.destroy();
+    this.pageSender?.close();
+    await this.finished;
+    this.controlStream?.destroy();
     try {
-      goOn();
-      return await dump(sending.take);
+      await this.frozen?.thaw();
     } finally {
-      sending.close();
-      sending = undefined;
+      // A job that was killed meanwhile cannot be thawed, but its home node still needs the exit status.
+      if (this.phase === 'detached') this.hosted.attached.resume();
+      else if (this.phase === 'paused') this.hosted.attached.unpause();
     }
-  };
+  }
 
-  const copyRounds = async (): Promise<void> => {
-    while (options.precopy && anotherRound(hosted.memory, rounds) && job.mayBeCopied?.() !== false) {
-      await fault('copy', id);
-      const before = now();
-      const round = await carry((pages) => job.copy(pages));
-      rounds.push(round);
-      const took = now() - before;
-      if (took > 0) hosted.dirtyRate = (1000 * round.written) / took;
-    }
-  };
+  /** Removes the local copy of a job that now runs on the target. */
+  async discard(): Promise<MoveFigures> {
+    const { now } = this.node;
+    this.controlStream?.destroy(); // the target has the whole job
+    await this.finished;
+    this.recordTime('begin');
+    const frozenMs = now() - this.frozenAt;
+    await this.injectFault('discard');
+    await this.frozen?.discard();
+    this.recordTime('discard');
+    this.hosted.attached.release();
+    return { ...this.bytes, total: now() - this.startedAt, frozen: frozenMs, rounds: this.rounds.length, parts: this.timings };
+  }
 
-  const send = async (): Promise<void> => {
-    await fault('open', id);
-    if (whyJobsStay !== undefined && job.spec.home === link.self) throw new FarmError('job.immovable', whyJobsStay);
-    control = await link.open(to, movePurpose, { move, spec: job.spec, luggage: luggageOf(hosted, link.self, now()) } satisfies MoveHeader);
+  private async transfer(): Promise<void> {
+    const { control, replies } = await this.connect();
+    await this.precopy();
+    const frozen = await this.freeze();
+    const positions = await this.detachStreams();
+    await this.sendImages(control, replies, frozen, positions);
+  }
+
+  private async connect(): Promise<{ control: Duplex; replies: Reader }> {
+    const { link, now, whyJobsStay } = this.node;
+    const { to, move } = this.options;
+    const { spec } = this.hosted.job;
+    await this.injectFault('open');
+    if (whyJobsStay !== undefined && spec.home === link.self) throw new FarmError('job.immovable', whyJobsStay);
+    const header: MoveHeader = { move, spec, luggage: luggageOf(this.hosted, link.self, now()) };
+    const control = await link.open(to, movePurpose, header);
+    this.controlStream = control;
     control.on('error', () => {}); // the reader reports the error
-    goOn();
-    const answers = readerOf(control);
-    next = openPages();
-    next.catch(() => {}); // `carry` gets the error; the target's own answer may come first
-    await heard(answers);
-    passed('open');
-    await fault('ready', id);
-    await copyRounds();
-    passed('copy');
-    await fault('freeze', id);
-    goOn();
-    paused = true;
-    attached.pause(); // a signal that comes as criu copies the memory would be lost with this copy
-    frozen = await carry((pages) =>
-      job.freeze(pages, () => {
-        frozenAt = now();
-      }),
-    );
-    passed('dump');
+    this.throwIfCancelled();
+    const replies = readerOf(control);
+    this.firstPageSender = this.openPageSender();
+    this.firstPageSender.catch(() => {}); // `dumpToTarget` gets the error, unless the target reports one first
+    await expectSuccess(replies);
+    this.recordTime('open');
+    await this.injectFault('ready');
+    return { control, replies };
+  }
+
+  private async precopy(): Promise<void> {
+    const { hosted, node, rounds } = this;
+    while (this.options.precopy && anotherRound(hosted.memory, rounds) && hosted.job.mayBeCopied?.() !== false) {
+      await this.injectFault('copy');
+      const before = node.now();
+      const round = await this.dumpToTarget((pages) => hosted.job.copy(pages));
+      rounds.push(round);
+      const elapsedMs = node.now() - before;
+      if (elapsedMs > 0) hosted.dirtyRate = (1000 * round.written) / elapsedMs;
+    }
+    this.recordTime('copy');
+  }
+
+  private async freeze(): Promise<FrozenJob> {
+    const { hosted, node } = this;
+    await this.injectFault('freeze');
+    this.throwIfCancelled();
+    this.phase = 'paused';
+    hosted.attached.pause(); // a signal delivered during the dump would be lost with the local copy
+    const onFrozen = (): void => {
+      this.frozenAt = node.now();
+    };
+    this.frozen = await this.dumpToTarget((pages) => hosted.job.freeze(pages, onFrozen));
+    this.recordTime('dump');
     if (await hasOutgrownOffer(hosted)) throw new FarmError('job.immovable', 'it has just started a program, which may use all instructions of this processor');
-    if (frozen.hasLocks === true) await ask(link, to, bootCall, {}); // an older agent refuses; it would run the job without its locks
-    await fault('detach', id);
-    goOn();
-    detached = true;
-    const positions = await attached.detach();
-    passed('detach');
-    await fault('send', id);
-    goOn();
+    // An older agent, which would run the job without its locks, rejects this request.
+    if (this.frozen.hasLocks === true) await ask(node.link, this.options.to, bootCall, {});
+    return this.frozen;
+  }
+
+  private async detachStreams(): Promise<StreamPositions> {
+    await this.injectFault('detach');
+    this.throwIfCancelled();
+    this.phase = 'detached';
+    const positions = await this.hosted.attached.detach();
+    this.recordTime('detach');
+    return positions;
+  }
+
+  private async sendImages(control: Duplex, replies: Reader, frozen: FrozenJob, positions: StreamPositions): Promise<void> {
+    await this.injectFault('send');
+    this.throwIfCancelled();
     const { images, unread, large = [] } = frozen;
-    await write(control, `${JSON.stringify({ positions, images: images.length, unread: unread.length, large } satisfies ImagesHead)}\n`);
+    const header: ImagesHead = { positions, images: images.length, unread: unread.length, large };
+    await write(control, `${JSON.stringify(header)}\n`);
     await write(control, images);
     await write(control, unread);
-    // The answer is awaited meanwhile: a target that has no room for the large images says so, and reads no more.
-    const [answer, stream] = [heard(answers), control];
     const sendLarge = async (): Promise<void> => {
-      for (const image of large) for await (const piece of image.pieces()) await write(stream, piece);
-      passed('send');
+      for (const image of large) for await (const piece of image.pieces()) await write(control, piece);
+      this.recordTime('send');
     };
-    await Promise.all([answer, sendLarge()]);
-    passed('restore');
-  };
+    // Read the reply concurrently: a target without space for the large images reports that and stops reading.
+    await Promise.all([expectSuccess(replies), sendLarge()]);
+    this.recordTime('restore');
+  }
 
-  const over = send().catch((error: unknown) => {
-    control?.destroy();
-    options.onFailed(sentence(error));
-  });
+  /** Runs one CRIU dump or pre-dump, and streams its pages to the target. */
+  private async dumpToTarget<Value>(dump: (pages: TakePages) => Promise<Value>): Promise<Value> {
+    this.throwIfCancelled();
+    const opening = this.firstPageSender ?? this.openPageSender();
+    this.firstPageSender = undefined;
+    this.pageSender = await opening;
+    try {
+      this.throwIfCancelled();
+      return await dump(this.pageSender.take);
+    } finally {
+      this.pageSender.close();
+      this.pageSender = undefined;
+    }
+  }
 
-  return {
-    hosted,
-    /** Writes down that the target may run the job. To be called, and awaited, before the target is told. */
-    give(): Promise<void> {
-      given ??= (frozen?.give(to) ?? Promise.reject(new FarmError('move.broken', 'it does not stand yet'))).catch((error: unknown) => {
-        given = undefined; // the handshake repeats its message, and then this is written again
-        throw error;
-      });
-      return given;
-    },
-    /** Lets the job run on here. Settles when it does. */
-    async keep(): Promise<void> {
-      cancelled = true;
-      control?.destroy();
-      pages?.destroy();
-      sending?.close();
-      await over;
-      control?.destroy();
-      try {
-        await frozen?.thaw();
-      } finally {
-        // A job that was killed meanwhile cannot be thawed, and its home has to hear of its end.
-        if (detached) attached.resume();
-        else if (paused) attached.unpause();
-      }
-    },
-    /** Removes the copy here, because the job runs elsewhere. Settles when the copy is gone. */
-    async discard(): Promise<MoveFigures> {
-      control?.destroy(); // the target has the whole job
-      await over;
-      passed('begin');
-      const stood = now() - frozenAt;
-      await fault('discard', id);
-      await frozen?.discard();
-      passed('discard');
-      attached.release();
-      return { ...carried, total: now() - began, frozen: stood, rounds: rounds.length, parts };
-    },
-  };
+  private async openPageSender(): Promise<Sending> {
+    const { to, move } = this.options;
+    this.throwIfCancelled();
+    this.pageStream = await this.node.link.open(to, pagesPurpose, { move } satisfies PagesHeader);
+    if (this.isCancelled) this.pageStream.destroy();
+    return sendPages(this.pageStream, this.bytes, this.compression, this.node.now);
+  }
+
+  private throwIfCancelled(): void {
+    if (this.isCancelled) throw new FarmError('move.withdrawn', 'the move was withdrawn');
+  }
+
+  private recordTime(part: Part): void {
+    this.timings[part] = Math.round(this.node.now() - this.startedAt);
+  }
+
+  private injectFault(step: Step): void | Promise<void> {
+    return this.options.fault(step, this.hosted.job.spec.id);
+  }
 }
 
-/** Waits until the target has gone on. Throws the error that the target reports. */
-async function heard(answers: Reader): Promise<void> {
-  const answer = await answers.line(readProgress);
-  if (!answer.ok) throw new FarmError(answer.code, answer.why);
+/** Waits for the target's next reply, and throws the error that it reports. */
+async function expectSuccess(replies: Reader): Promise<void> {
+  const reply = await replies.line(readProgress);
+  if (!reply.ok) throw new FarmError(reply.code, reply.why);
 }

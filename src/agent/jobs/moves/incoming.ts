@@ -7,8 +7,7 @@ import type { JobId } from '../../../cluster/job-id.ts';
 import { movePurpose, pagesPurpose, readMoveHeader, readPagesHeader } from '../../../cluster/messages/moves.ts';
 import type { Hosting } from '../job/hosting.ts';
 import type { ThisNode } from '../job/this-node.ts';
-import type { Arrival } from './arrival.ts';
-import { arrive } from './arrival.ts';
+import { IncomingMigration } from './arrival.ts';
 import type { Background } from './background.ts';
 import type { Fault } from './departure.ts';
 
@@ -25,7 +24,7 @@ export interface IncomingOptions {
 
 export function takeIncoming({ link, log }: ThisNode, hosting: Hosting, { background, fault, isGranted, report, runs }: IncomingOptions) {
   /** Jobs that have come, and are not settled, by the node from which they come. */
-  const arrivals = new Map<number, Arrival>();
+  const arrivals = new Map<number, IncomingMigration>();
   /** The nodes whose jobs were told to run here, and do not yet. */
   const starting = new Set<number>();
 
@@ -47,7 +46,7 @@ export function takeIncoming({ link, log }: ThisNode, hosting: Hosting, { backgr
     const { id } = header.spec;
     if (!isGranted(from, header.move, id) || hosting.jobs.has(id)) throw new FarmError('move.unknown', 'no such move was agreed on');
     report(from, 'begun');
-    const arrival = arrive(header, stream, {
+    const arrival: IncomingMigration = new IncomingMigration(header, stream, {
       ...{ engine: hosting.engine, fault, after: background.cleared(id) },
       onOver: (why) => (arrivals.get(from) === arrival ? report(from, why === undefined ? 'complete' : 'broken', why) : undefined),
     });
@@ -56,35 +55,35 @@ export function takeIncoming({ link, log }: ThisNode, hosting: Hosting, { backgr
 
   serve(pagesPurpose, (from, header, stream) => {
     const arrival = arrivals.get(from);
-    if (arrival?.move.serial !== readPagesHeader(header).move.serial) throw new FarmError('move.unknown', 'pages of no move');
+    if (arrival?.header.move.serial !== readPagesHeader(header).move.serial) throw new FarmError('move.unknown', 'pages of no move');
     arrival.pages(stream);
   });
 
-  async function run(from: number, arrival: Arrival): Promise<void> {
+  async function run(from: number, arrival: IncomingMigration): Promise<void> {
     starting.add(from);
     try {
       const { job, positions } = await arrival.run();
-      hosting.take(job, positions, arrival.luggage);
+      hosting.take(job, positions, arrival.header.luggage);
     } catch (error) {
-      log('error', 'move.unrun', { job: arrival.spec.id, from, reason: sentence(error) });
+      log('error', 'move.unrun', { job: arrival.header.spec.id, from, reason: sentence(error) });
       return report(from, 'unrun');
     } finally {
       starting.delete(from);
     }
-    runs(from, arrival.move);
+    runs(from, arrival.header.move);
   }
 
   return {
     isStarting: (from: number): boolean => starting.has(from),
-    has: (id: JobId): boolean => [...arrivals.values()].some(({ spec }) => spec.id === id),
+    has: (id: JobId): boolean => [...arrivals.values()].some(({ header }) => header.spec.id === id),
     /** Ends the move from a node, as the handshake has decided. */
     end(from: number, how: 'run' | 'drop'): void {
       const arrival = arrivals.get(from);
       arrivals.delete(from);
       if (arrival === undefined) {
         if (how === 'run') report(from, 'unrun');
-      } else if (how === 'run') background.work(hosting.expecting(arrival.spec.id, () => run(from, arrival)));
-      else background.work(arrival.drop(), arrival.spec.id);
+      } else if (how === 'run') background.work(hosting.expecting(arrival.header.spec.id, () => run(from, arrival)));
+      else background.work(arrival.drop(), arrival.header.spec.id);
     },
   };
 }

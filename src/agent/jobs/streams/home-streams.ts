@@ -21,8 +21,6 @@ export interface DeputyPipes {
   readonly errors: Writable | undefined;
 }
 
-export type HomeStreams = ReturnType<typeof homeStreams>;
-
 export interface HomeStreamsOptions {
   readonly pipes: DeputyPipes;
   readonly onStopped: () => void;
@@ -32,148 +30,161 @@ export interface HomeStreamsOptions {
   readonly onFault: (why: string) => void;
 }
 
-export function homeStreams({ pipes, onStopped, onEnded, onFault }: HomeStreamsOptions) {
-  let endpoint: Endpoint | undefined;
-  let ended: Ended | undefined;
-  let inputEnded = false;
+export class HomeStreams {
+  private readonly options: HomeStreamsOptions;
+  private endpoint: Endpoint | undefined;
+  private ended: Ended | undefined;
+  private isInputEnded = false;
   /** Input that the previous agent had read and not sent: it goes before everything that is read now. */
-  let early: Buffer = Buffer.alloc(0);
-  let inputGone = false;
-  const orders: Control[] = [];
+  private inheritedInput: Buffer = Buffer.alloc(0);
+  private isInputDiscarded = false;
+  private readonly pendingControls: Control[] = [];
   /** Channels whose end has not arrived yet. */
-  const openOutputs = new Set<'output' | 'errors'>(['output', 'errors']);
+  private readonly openOutputs = new Set<'output' | 'errors'>(['output', 'errors']);
+  private readonly outputs: Readonly<Record<'output' | 'errors', Writable>>;
 
-  const outputs = { output: pipes.output, errors: pipes.errors ?? pipes.output } as const;
-  for (const channel of ['output', 'errors'] as const) {
-    for (const event of ['error', 'close']) outputs[channel].on(event, () => endpoint?.discard(channel));
+  constructor(options: HomeStreamsOptions) {
+    this.options = options;
+    this.outputs = { output: options.pipes.output, errors: options.pipes.errors ?? options.pipes.output };
+    for (const channel of ['output', 'errors'] as const) {
+      for (const event of ['error', 'close']) this.outputs[channel].on(event, () => this.endpoint?.discard(channel));
+    }
+    options.pipes.input.on('readable', () => this.readInput());
+    options.pipes.input.on('error', () => options.pipes.input.destroy());
+    for (const event of ['end', 'close']) options.pipes.input.on(event, () => this.endInput());
   }
-  pipes.input.on('readable', pull);
-  pipes.input.on('error', () => pipes.input.destroy());
-  for (const event of ['end', 'close']) pipes.input.on(event, endInput);
 
-  function newEndpoint({ at }: Pick<StreamsHeader, 'at'>, before?: EndpointState): Endpoint {
+  /** Goes on over a connection that the job's node has opened. */
+  connect(stream: Duplex, header: StreamsHeader): void {
+    if (this.endpoint === undefined) {
+      this.endpoint = this.newEndpoint(header);
+      for (const channel of ['input', 'control'] as const) this.endpoint.give(channel, Buffer.from(header.unused[channel], 'base64'));
+    }
+    this.endpoint.connect(stream);
+    this.readInput();
+    this.endInput();
+    for (const order of this.pendingControls.splice(0)) this.endpoint.give('control', encodeLine(order));
+  }
+
+  control(order: Control): void {
+    if (this.endpoint === undefined) this.pendingControls.push(order);
+    else this.endpoint.give('control', encodeLine(order));
+  }
+
+  /** Keeps the input and the orders from these offsets on, for a job that may go back to a checkpoint. `undefined`: all that is still kept. */
+  keep(from: { readonly input: number; readonly control: number } | undefined): void {
+    if (this.endpoint === undefined) throw new FarmError('job.starting', 'the job is not connected with its home yet', 'say it again in a second');
+    for (const channel of ['input', 'control'] as const) this.endpoint.sending(channel).hold(from?.[channel] ?? 0);
+  }
+
+  /** Returns the offsets at which a job goes on whose node does not know them. Undefined if the job has not connected with this home yet. */
+  positions(): StreamPositions | undefined {
+    const from = this.endpoint;
+    if (from === undefined) return undefined;
+    const used = (channel: 'input' | 'control') => from.sending(channel).used;
+    const received = (channel: 'output' | 'errors' | 'events') => from.receiving(channel).received;
+    const [input, control] = [used('input'), used('control')];
+    return { input, control, inputEnded: false, output: received('output'), errors: received('errors'), events: received('events') };
+  }
+
+  /** Returns true if this home still has all bytes that a job at these offsets needs. */
+  canFollow({ at }: StreamsHeader): boolean {
+    return this.endpoint === undefined || (['input', 'control'] as const).every((channel) => this.endpoint?.sending(channel).reaches(at[channel]));
+  }
+
+  /** True if the job has ended and all its output has arrived here; the deputy may still have to take some of it. */
+  get isComplete(): boolean {
+    const isHere = (channel: 'output' | 'errors') =>
+      this.endpoint !== undefined && this.endpoint.receiving(channel).end === this.endpoint.receiving(channel).received;
+    return this.ended !== undefined && [...this.openOutputs].every(isHere);
+  }
+
+  /** Ends the connection. The FIFOs stay open. */
+  close(): void {
+    this.endpoint?.drop();
+  }
+
+  /** Takes over the state that the previous agent left; called before the job connects. */
+  goOn(state: HomeStreamsState): void {
+    this.ended = state.ended;
+    this.pendingControls.unshift(...state.orders);
+    this.inheritedInput = state.input;
+    if (state.endpoint === undefined) return;
+    for (const channel of this.openOutputs) if (state.endpoint.receives[channel]?.isEnded === true) this.openOutputs.delete(channel);
+    this.isInputEnded = state.endpoint.sends.input?.ended === true;
+    this.endpoint = this.newEndpoint({ at: { input: 0, control: 0, output: 0, errors: 0, events: 0 } }, state.endpoint);
+    this.endpoint.unpause();
+    this.readInput();
+  }
+
+  /**
+   * Ends the streams for this agent, and returns their state for the next one. `unread` closes the FIFOs, and returns the bytes that lie in the FIFO of the
+   * input.
+   */
+  async leave(unread: () => Buffer): Promise<HomeStreamsState> {
+    await this.endpoint?.quiet();
+    const taken = this.isInputDiscarded ? [this.inheritedInput] : [this.inheritedInput, readAll(this.options.pipes.input)];
+    const state = { endpoint: this.endpoint?.state(), orders: this.pendingControls, ended: this.ended };
+    this.endpoint?.drop();
+    this.endpoint = undefined;
+    return { ...state, input: Buffer.concat([...taken, unread()]) };
+  }
+
+  private newEndpoint({ at }: Pick<StreamsHeader, 'at'>, before?: EndpointState): Endpoint {
     const options: EndpointOptions = {
       sends: { input: at.input, control: at.control },
       receives: {
-        output: { from: at.output, sink: (bytes) => writeAndWait(outputs.output, bytes), onEnd: () => endOutput('output'), piece: atomicBytes },
-        errors: { from: at.errors, sink: (bytes) => writeAndWait(outputs.errors, bytes), onEnd: () => endOutput('errors'), piece: atomicBytes },
-        events: { from: at.events, sink: lineReader(readJobEvent, handle) },
+        output: { from: at.output, sink: (bytes) => writeAndWait(this.outputs.output, bytes), onEnd: () => this.endOutput('output'), piece: atomicBytes },
+        errors: { from: at.errors, sink: (bytes) => writeAndWait(this.outputs.errors, bytes), onEnd: () => this.endOutput('errors'), piece: atomicBytes },
+        events: { from: at.events, sink: lineReader(readJobEvent, (event) => this.handleEvent(event)) },
       },
-      onRoom: pull,
-      onGone(channel) {
-        if (channel !== 'input' || inputGone) return;
-        inputGone = true; // whoever writes into the deputy's input shall notice
-        pipes.input.destroy();
+      onRoom: () => this.readInput(),
+      onGone: (channel) => {
+        if (channel !== 'input' || this.isInputDiscarded) return;
+        this.isInputDiscarded = true; // whoever writes into the deputy's input shall notice
+        this.options.pipes.input.destroy();
       },
-      onLost(why) {
-        if (why !== undefined) onFault(why);
+      onLost: (why) => {
+        if (why !== undefined) this.options.onFault(why);
       },
     };
     const made = new Endpoint(options, before);
-    for (const channel of ['output', 'errors'] as const) if (outputs[channel].destroyed) made.discard(channel);
+    for (const channel of ['output', 'errors'] as const) if (this.outputs[channel].destroyed) made.discard(channel);
     return made;
   }
 
   /** Reads as much of the deputy's input as there is room for. */
-  function pull(): void {
-    if (endpoint === undefined || inputGone) return;
-    if (early.length > 0) endpoint.give('input', early);
-    early = Buffer.alloc(0);
-    endpoint.fill('input', pipes.input);
-    if (pipes.input.readableEnded) endInput();
+  private readInput(): void {
+    if (this.endpoint === undefined || this.isInputDiscarded) return;
+    if (this.inheritedInput.length > 0) this.endpoint.give('input', this.inheritedInput);
+    this.inheritedInput = Buffer.alloc(0);
+    this.endpoint.fill('input', this.options.pipes.input);
+    if (this.options.pipes.input.readableEnded) this.endInput();
   }
 
-  function endInput(): void {
-    if (!inputGone && !pipes.input.readableEnded && !pipes.input.destroyed) return;
-    if (inputEnded || endpoint === undefined) return;
-    inputEnded = true;
-    endpoint.end('input');
+  private endInput(): void {
+    if (!this.isInputDiscarded && !this.options.pipes.input.readableEnded && !this.options.pipes.input.destroyed) return;
+    if (this.isInputEnded || this.endpoint === undefined) return;
+    this.isInputEnded = true;
+    this.endpoint.end('input');
   }
 
-  async function handle(event: JobEvent): Promise<void> {
-    if ('stopped' in event) onStopped();
-    else if (ended === undefined) {
+  private async handleEvent(event: JobEvent): Promise<void> {
+    if ('stopped' in event) this.options.onStopped();
+    else if (this.ended === undefined) {
       // The end of the job is the last event. The end of the channel may never arrive: the job's node closes the connection once this event is acknowledged.
-      ({ ended } = event);
-      endIfOver();
+      this.ended = event.ended;
+      this.reportIfComplete();
     }
   }
 
-  function endOutput(channel: 'output' | 'errors'): void {
-    if (openOutputs.delete(channel)) endIfOver();
+  private endOutput(channel: 'output' | 'errors'): void {
+    if (this.openOutputs.delete(channel)) this.reportIfComplete();
   }
 
-  function endIfOver(): void {
-    if (openOutputs.size === 0 && ended !== undefined) onEnded(ended);
+  private reportIfComplete(): void {
+    if (this.openOutputs.size === 0 && this.ended !== undefined) this.options.onEnded(this.ended);
   }
-
-  return {
-    /** Goes on over a connection that the job's node has opened. */
-    connect(stream: Duplex, header: StreamsHeader): void {
-      if (endpoint === undefined) {
-        endpoint = newEndpoint(header);
-        for (const channel of ['input', 'control'] as const) endpoint.give(channel, Buffer.from(header.unused[channel], 'base64'));
-      }
-      endpoint.connect(stream);
-      pull();
-      endInput();
-      for (const order of orders.splice(0)) endpoint.give('control', encodeLine(order));
-    },
-    control(order: Control): void {
-      if (endpoint === undefined) orders.push(order);
-      else endpoint.give('control', encodeLine(order));
-    },
-    /** Keeps the input and the orders from these offsets on, for a job that may go back to a checkpoint. `undefined`: all that is still kept. */
-    keep(from: { readonly input: number; readonly control: number } | undefined): void {
-      if (endpoint === undefined) throw new FarmError('job.starting', 'the job is not connected with its home yet', 'say it again in a second');
-      for (const channel of ['input', 'control'] as const) endpoint.sending(channel).hold(from?.[channel] ?? 0);
-    },
-    /** Returns the offsets at which a job goes on whose node does not know them. Undefined if the job has not connected with this home yet. */
-    positions(): StreamPositions | undefined {
-      const from = endpoint;
-      if (from === undefined) return undefined;
-      const used = (channel: 'input' | 'control') => from.sending(channel).used;
-      const received = (channel: 'output' | 'errors' | 'events') => from.receiving(channel).received;
-      const [input, control] = [used('input'), used('control')];
-      return { input, control, inputEnded: false, output: received('output'), errors: received('errors'), events: received('events') };
-    },
-    /** Returns true if this home still has all bytes that a job at these offsets needs. */
-    canFollow: ({ at }: StreamsHeader): boolean =>
-      endpoint === undefined || (['input', 'control'] as const).every((channel) => endpoint?.sending(channel).reaches(at[channel])),
-    /** True if the job has ended and all its output has arrived here; the deputy may still have to take some of it. */
-    get isComplete(): boolean {
-      const isHere = (channel: 'output' | 'errors') => endpoint !== undefined && endpoint.receiving(channel).end === endpoint.receiving(channel).received;
-      return ended !== undefined && [...openOutputs].every(isHere);
-    },
-    /** Ends the connection. The FIFOs stay open. */
-    close(): void {
-      endpoint?.drop();
-    },
-    /** Takes over the state that the previous agent left; called before the job connects. */
-    goOn(state: HomeStreamsState): void {
-      ({ ended } = state);
-      orders.unshift(...state.orders);
-      early = state.input;
-      if (state.endpoint === undefined) return;
-      for (const channel of openOutputs) if (state.endpoint.receives[channel]?.isEnded === true) openOutputs.delete(channel);
-      inputEnded = state.endpoint.sends.input?.ended === true;
-      endpoint = newEndpoint({ at: { input: 0, control: 0, output: 0, errors: 0, events: 0 } }, state.endpoint);
-      endpoint.unpause();
-      pull();
-    },
-    /**
-     * Ends the streams for this agent, and returns their state for the next one. `unread` closes the FIFOs, and returns the bytes that lie in the FIFO of the
-     * input.
-     */
-    async leave(unread: () => Buffer): Promise<HomeStreamsState> {
-      await endpoint?.quiet();
-      const taken = inputGone ? [early] : [early, readAll(pipes.input)];
-      const state = { endpoint: endpoint?.state(), orders, ended };
-      endpoint?.drop();
-      endpoint = undefined;
-      return { ...state, input: Buffer.concat([...taken, unread()]) };
-    },
-  };
 }
 
 /** Tells a node that this home does not know the job, or expects it at another node. */

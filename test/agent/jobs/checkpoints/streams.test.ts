@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Attached, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
 import { backlogMax, Outgoing, replayMax } from '../../../../src/agent/jobs/streams/channel.ts';
-import { homeStreams } from '../../../../src/agent/jobs/streams/home-streams.ts';
+import { HomeStreams } from '../../../../src/agent/jobs/streams/home-streams.ts';
 import { attacher } from '../../../../src/agent/jobs/streams/streams.ts';
 import type { StreamPositions } from '../../../../src/cluster/messages/luggage.ts';
 import { type Ended, type StreamsHeader, streamsPurpose } from '../../../../src/cluster/messages/streams.ts';
@@ -60,7 +60,7 @@ function world() {
   const pipes = { input: new PassThrough(), output: new PassThrough(), errors: undefined };
   const faults: string[] = [];
   const ends: Ended[] = [];
-  const streams = homeStreams({ pipes, onStopped: () => {}, onEnded: (ended) => void ends.push(ended), onFault: (why) => void faults.push(why) });
+  const streams = new HomeStreams({ pipes, onStopped: () => {}, onEnded: (ended) => void ends.push(ended), onFault: (why) => void faults.push(why) });
   let refused = 0;
   network.link(home).serve(streamsPurpose, (_from, value, stream) => {
     const header = value as StreamsHeader;

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import type { ArrivingJob, JobEngine } from '../../../../src/agent/jobs/job/types.ts';
-import { arrive } from '../../../../src/agent/jobs/moves/arrival.ts';
+import { IncomingMigration } from '../../../../src/agent/jobs/moves/arrival.ts';
 import { write } from '../../../../src/agent/jobs/moves/lines.ts';
 import { duplexPair } from '../../../../src/base/duplex-pair.ts';
 import { FarmError } from '../../../../src/base/errors.ts';
@@ -24,7 +24,7 @@ test.each([
   const engine: Pick<JobEngine, 'receive'> = { receive: async () => arriving as ArrivingJob };
   const header = { move: { from: 2, incarnation: 1, serial: 1 }, spec: jobSpec(2, 100), luggage: firstLuggage(noWishes) };
   const ended = new Promise<string>((resolve) => {
-    arrive(header, target, { engine, fault() {}, after: Promise.resolve(), onOver: (why = 'complete') => resolve(why) });
+    new IncomingMigration(header, target, { engine, fault() {}, after: Promise.resolve(), onOver: (why = 'complete') => resolve(why) });
   });
   await write(source, `${JSON.stringify({ positions, images: 1, unread: 0 })}\nx`);
   expect(await ended).toBe(failure?.message ?? 'complete');

@@ -1,7 +1,7 @@
 // Tests that a move is settled when the agent at its other end is started anew.
 import { expect, test } from 'vitest';
 import type { Fault } from '../../../../src/agent/jobs/moves/departure.ts';
-import { openDriver } from '../../../../src/agent/jobs/moves/driver.ts';
+import { MigrationDriver } from '../../../../src/agent/jobs/moves/driver.ts';
 import { answer } from '../../../../src/cluster/link/link.ts';
 import { homeCall } from '../../../../src/cluster/messages/jobs.ts';
 import { noWishes } from '../../../../src/cluster/messages/luggage.ts';
@@ -26,7 +26,7 @@ async function stuckMove(gossip: Map<number, number>) {
   const start = (self: number, incarnation: number) => {
     const node = fakeNode(self, { link: links.of(self), member: (id) => ({ state: 'alive', incarnation: gossip.get(id) ?? 0, since: 0 }) });
     const hosting = fakeHosting(node, world);
-    return { hosting, driver: openDriver(node, hosting, { incarnation, verdict: () => undefined, onMoved() {}, fault }) };
+    return { hosting, driver: new MigrationDriver(node, hosting, { incarnation, verdict: () => undefined, onMoved() {}, fault }) };
   };
   const [source, target] = [start(1, 5), start(2, 5)];
   answer(links.of(1), homeCall, () => ({ known: true, where: 1 }));

@@ -11,7 +11,7 @@ import { keepFor, takeKept } from '../../../../src/agent/jobs/job/kept-file.ts';
 import { readHomeStreams } from '../../../../src/agent/jobs/job/kept-streams.ts';
 import { jobNotes } from '../../../../src/agent/jobs/job/notes.ts';
 import type { Attached, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
-import { type HomeStreams, homeStreams } from '../../../../src/agent/jobs/streams/home-streams.ts';
+import { HomeStreams } from '../../../../src/agent/jobs/streams/home-streams.ts';
 import { attacher } from '../../../../src/agent/jobs/streams/streams.ts';
 import { FarmError } from '../../../../src/base/errors.ts';
 import { answer } from '../../../../src/cluster/link/link.ts';
@@ -132,7 +132,7 @@ function world(name: string) {
 
   const openHome = (): { readonly streams: HomeStreams; readonly input: Readable; readonly output: Writable } => {
     const [input, output] = [typed.reader(), stdout.writer()];
-    const streams = homeStreams({
+    const streams = new HomeStreams({
       pipes: { input, output, errors: undefined },
       onStopped() {},
       onEnded: (ended) => void ends.push(ended),

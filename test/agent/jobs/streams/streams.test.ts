@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Attached, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
 import { backlogMax, Incoming, Outgoing } from '../../../../src/agent/jobs/streams/channel.ts';
-import { homeStreams } from '../../../../src/agent/jobs/streams/home-streams.ts';
+import { HomeStreams } from '../../../../src/agent/jobs/streams/home-streams.ts';
 import { attacher } from '../../../../src/agent/jobs/streams/streams.ts';
 import { encodeLine } from '../../../../src/agent/jobs/streams/text-lines.ts';
 import { duplexPair } from '../../../../src/base/duplex-pair.ts';
@@ -114,7 +114,7 @@ function world() {
   const faults: string[] = [];
   const ends: Ended[] = [];
   let stops = 0;
-  const streams = homeStreams({
+  const streams = new HomeStreams({
     pipes,
     onStopped: () => {
       stops += 1;
@@ -350,7 +350,7 @@ describe('the end of a stream', () => {
     const [near, far] = duplexPair();
     const [ends, output]: [Ended[], PassThrough] = [[], new PassThrough()];
     const pipes = { input: new PassThrough(), output, errors: undefined };
-    const streams = homeStreams({ pipes, onStopped() {}, onEnded: (ended) => ends.push(ended), onFault: (why) => expect.unreachable(why) });
+    const streams = new HomeStreams({ pipes, onStopped() {}, onEnded: (ended) => ends.push(ended), onFault: (why) => expect.unreachable(why) });
     const at = { input: 0, control: 0, output: 0, errors: 0, events: 0 };
     streams.connect(near, { id: spec.id, begins: true, at, unused: { input: '', control: '' }, inputEnded: false, life: 0 });
     const said = encodeLine({ ended: { status: 3, cpuTime: 0 } });
