@@ -1,16 +1,19 @@
-// npm test: the checks of the code, then the tests, and at the end where the time went. `npm test -- unit` runs the checks and only these tests; CI runs everything.
+// Runs the static checks and the named parts of the test suite (default: unit), then prints the slowest test files.
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { imageSmokes, smokes } from '../bench/smokes.mjs';
+import { installNode } from './other-node.mjs';
 import { benchPackages, bootPackages, checkPackages, interopPackages, pagePackages, ready, releasedPackages, top } from './ready.mjs';
 import { note, readTimes, timesTable } from './test-times.mjs';
 
 /** The parts that can be asked for by name, with the Debian packages that each needs. */
 const parts = {
   unit: [],
+  node22: [],
+  node24: [],
   released: releasedPackages,
   bench: [...benchPackages, ...pagePackages],
   interop: [...interopPackages, ...pagePackages],
@@ -18,7 +21,7 @@ const parts = {
 };
 
 const named = process.argv.slice(2).filter((word) => !word.startsWith('-'));
-const wanted = named.length === 0 ? Object.keys(parts) : named;
+const wanted = named.length === 0 ? ['unit'] : named;
 const unknown = wanted.filter((name) => !(name in parts));
 if (unknown.length > 0) {
   console.error(`npm test has no part ${unknown.join(', ')}; it has ${Object.keys(parts).join(', ')}`);
@@ -53,6 +56,11 @@ await sideBySide('checks', [
   { name: 'scripts/programs.mjs', words: ['node', 'scripts/programs.mjs'] },
 ]);
 if (wanted.includes('unit')) await vitest('unit', '--maxWorkers', '2');
+for (const major of [22, 24]) {
+  if (!wanted.includes(`node${major}`)) continue;
+  const path = `PATH=${installNode(major)}:${process.env['PATH']}`;
+  await alone(['env', path, 'node', 'node_modules/vitest/vitest.mjs', 'run', '--project', 'unit', '--maxWorkers', '2']);
+}
 const released = ['interface/check.sh', '50022bf/check.sh', 'check.sh'].map((name) => ({
   name: `test/released/${name}`,
   words: [`test/released/${name}`, '.'],

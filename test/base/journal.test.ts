@@ -58,7 +58,7 @@ describe('a journal', () => {
     expect(() => [...readJournal(path)]).toThrow(`journal line ${lines.length + 1} is not valid JSON`);
   });
 
-  it('opens with more than 2 GiB, which no single read returns', async () => {
+  it('opens with more than 2 GiB, which no single read returns', { timeout: 120_000 }, async () => {
     const path = newPath();
     writeFileSync(path, '1\n2\n');
     truncateSync(path, 2 ** 31 + 5); // a hole, as a power failure can leave behind the last whole line

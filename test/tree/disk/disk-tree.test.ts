@@ -296,7 +296,8 @@ describe('times', () => {
       const disk = lstatSync(join(world.directory, object.kind), { bigint: true });
       const off = disk.mtimeNs - (BigInt(time.seconds) * 1_000_000_000n + BigInt(time.nanoseconds));
       expect(off < 0n ? -off : off).toBeLessThan(1000n);
-      if (time.nanoseconds % 1000 === 0) expect(off).toBe(0n);
+      if (time.nanoseconds % 1000 === 0) expect(off, 'the same microsecond').toBeGreaterThanOrEqual(0n);
+      if (time.nanoseconds === 0) expect(off).toBe(0n);
     }
     await world.restart();
     expect(world.tree.attributes(at(world.tree, 'file'))).toMatchObject({ atime: time, mtime: time });

@@ -24,7 +24,8 @@ async function check(make: (mine: string, other: string) => void): Promise<void>
   });
   await once(child.stdout ?? child, 'data');
   const pid = child.pid ?? 0;
-  const names = ['/', mine, readlinkSync(`/proc/${pid}/exe`), ...mappedFiles(readFileSync(`/proc/${pid}/maps`, 'utf8'))];
+  // Some builds of Node.js 24 leak a descriptor of /dev/urandom to their children.
+  const names = ['/', mine, '/dev/urandom', readlinkSync(`/proc/${pid}/exe`), ...mappedFiles(readFileSync(`/proc/${pid}/maps`, 'utf8'))];
   const entries = names.map((name) => writeMessage([[3, writeMessage([[6, Buffer.from(name)]])]]));
   writeFileSync(
     join(directory, 'files.img'),
