@@ -54,7 +54,7 @@ function readOptions(args: readonly string[]): Options {
     .option('--machines <list>', 'how many machines boot at once, one comparison each', (text) => text.split(',').map(machineCount), [1, 4])
     .option('--smoke', 'one machine, booted once by each side: some minutes')
     .option('--runs <n>', 'boots of each side in each comparison', numberArgument(1, 100), 1)
-    .option('--deliver <list>', 'how dnsmasq delivers kernel and initramfs: tftp, http (busybox httpd), or both', deliveries, ['tftp'])
+    .option('--deliver <list>', 'how dnsmasq delivers kernel and initramfs: tftp, http (busybox httpd), or both', deliveries, ['http'])
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2)) // as every command of farm
     .parse(args, { from: 'user' })
     .opts<Options>();

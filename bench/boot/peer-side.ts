@@ -17,6 +17,8 @@ export type Delivery = 'tftp' | 'http';
 /** What peer.ts is told, as a JSON file. */
 export interface PeerSettings {
   readonly address: string;
+  /** dnsmasq sends router advertisements only on an interface that has an address in their prefix. */
+  readonly ipv6: { readonly interface: string; readonly address: string };
   /** Paths of configuration files. */
   readonly dnsmasq: string;
   readonly ganesha: string;
@@ -28,6 +30,7 @@ export interface PeerSettings {
 /** nfs-ganesha cannot answer MOUNT on the port of NFS. */
 const mountPort = 20_048;
 const httpPort = 8080;
+const ipv6Prefix = 'fd00:11::';
 
 /** `program` is peer.ts, bundled. */
 export function peerSide(farm: BenchFarm, directory: string, how: Delivery, program: string): Side {
@@ -57,6 +60,7 @@ export function peerSide(farm: BenchFarm, directory: string, how: Delivery, prog
       await run('sync', ['-f', roots]); // or the disk would be busy while the boot is measured
       const settings: PeerSettings = {
         address,
+        ipv6: { interface: network.link.interface, address: `${ipv6Prefix}1/64` },
         dnsmasq: join(directory, 'dnsmasq.conf'),
         ganesha: join(directory, 'ganesha.conf'),
         pidFile: join(directory, 'ganesha.pid'),
@@ -98,6 +102,9 @@ function dnsmasqConf({ farm, network }: BenchFarm, nodes: readonly Node[], direc
     'user=root',
     `dhcp-range=${networkAddress(network.subnet)},static,infinite`,
     'dhcp-authoritative',
+    // Without a router advertisement, iPXE waits 13 s for one.
+    'enable-ra',
+    `dhcp-range=${ipv6Prefix},ra-only`,
     ...(farm.domain === '' ? [] : [`domain=${farm.domain}`]),
     'dhcp-option=option:router',
     'dhcp-option=option:dns-server',

@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { sentence } from '../../src/base/errors.ts';
 import { openLog } from '../../src/base/log.ts';
+import { run } from '../../src/base/processes.ts';
 import { readReport, reportPath, type Stage } from '../../src/cluster/messages/server/report.ts';
 import { lineSplitter } from '../../src/lab/line-splitter.ts';
 import type { PeerSettings } from './peer-side.ts';
@@ -41,7 +42,8 @@ function end(wrong?: string): void {
   process.exit(wrong === undefined ? 0 : 2);
 }
 
-function startDnsmasq(): Promise<void> {
+async function startDnsmasq(): Promise<void> {
+  await run('ip', ['address', 'add', settings.ipv6.address, 'dev', settings.ipv6.interface, 'nodad']);
   return start('dnsmasq', ['--keep-in-foreground', '--log-facility=-', `--conf-file=${settings.dnsmasq}`], /started, version/, (line) => {
     const [, event, mac] = /DHCP(OFFER|ACK)\(\S+\) \S+ ([0-9a-f:]{17})/.exec(line) ?? [];
     if (event !== undefined) log('info', `dhcp.${event.toLowerCase()}`, { mac });
