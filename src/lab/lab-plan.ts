@@ -16,6 +16,9 @@ export type Firmware = (typeof firmwares)[number];
 /** The boot ROM on the card: `card` is the one that QEMU puts there, `none` is no ROM, and a path is another one. */
 export type Rom = 'card' | 'none' | `/${string}`;
 
+export const accelerators = ['kvm', 'tcg'] as const;
+export type Accelerator = (typeof accelerators)[number];
+
 export interface MachineOptions {
   readonly name: string;
   readonly mac: Mac;
@@ -34,9 +37,11 @@ export interface MachineOptions {
   readonly rom?: Rom;
   /** True for a screen, a keyboard and a mouse, which a VNC viewer reaches. */
   readonly screen?: boolean;
+  /** Default: `tcg`. */
+  readonly accelerator?: Accelerator | undefined;
 }
 
-export type MachinePlan = Required<Omit<MachineOptions, 'processor'>> & Pick<MachineOptions, 'processor'>;
+export type MachinePlan = Required<Omit<MachineOptions, 'processor' | 'accelerator'>> & Pick<MachineOptions, 'processor' | 'accelerator'>;
 
 export interface LabNetwork {
   /** The farm's interface; the lab's bridge takes its name, so that farm.yaml fits unchanged. */
@@ -115,6 +120,7 @@ export const machineSchema: z.ZodType<MachinePlan> = z.object({
   firmware: z.enum(firmwares),
   rom: z.custom<Rom>((value) => value === 'card' || value === 'none' || (typeof value === 'string' && value.startsWith('/'))),
   screen: z.boolean().default(false),
+  accelerator: z.enum(accelerators).optional(),
 });
 
 const planSchema: z.ZodType<LabPlan> = z.object({

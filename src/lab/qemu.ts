@@ -1,5 +1,5 @@
 // Builds the QEMU command line of one diskless PC (qemu(1)), with BIOS or UEFI.
-import type { MachinePlan } from './lab-plan.ts';
+import type { Accelerator, MachinePlan } from './lab-plan.ts';
 
 /** Files of Debian's package ovmf: EDK2's firmware, and the variables of a machine that was never switched on. */
 const ovmfCode = '/usr/share/OVMF/OVMF_CODE_4M.fd';
@@ -41,8 +41,7 @@ export function qemuArguments(machine: MachinePlan, tap: string, paths: QemuPath
     ['-name', value(machine.name)],
     ['-uuid', `00000000-0000-4000-8000-${machine.mac.replaceAll(':', '')}`], // DHCP option 97 tells the server this UUID, which has to differ from machine to machine, as a real PC's does
     ...firmware(machine, paths),
-    // 256 MiB hold the translated code of a whole boot; by default QEMU would take a gigabyte for each machine.
-    ['-accel', `tcg,thread=${machine.cpus === 1 ? 'single' : 'multi'},tb-size=256`], // KVM inside a virtual machine often breaks, and a lab must boot the same everywhere
+    ['-accel', acceleratorOption(machine.accelerator ?? 'tcg', machine.cpus)],
     ['-cpu', machine.processor ?? labProcessor],
     ['-smp', String(machine.cpus)],
     ['-m', String(machine.memoryMiB)],
@@ -57,6 +56,11 @@ export function qemuArguments(machine: MachinePlan, tap: string, paths: QemuPath
     ['-mon', 'chardev=control,mode=control'],
     ['-qmp', `unix:${value(paths.monitor)},server=on,wait=off`],
   ].flat();
+}
+
+export function acceleratorOption(accelerator: Accelerator, cpus: number): string {
+  // 256 MiB hold the translated code of a whole boot; QEMU's default is 1 GiB per machine.
+  return accelerator === 'kvm' ? 'kvm' : `tcg,thread=${cpus === 1 ? 'single' : 'multi'},tb-size=256`;
 }
 
 /** Returns the options for the board and its firmware. */

@@ -1,19 +1,23 @@
 // Starts a farm's nodes as virtual machines, and says how to look inside: for `farm lab up` and `farm demo`.
-import { relative } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { Option } from 'commander';
 import type { Mac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { loadFarm } from '../../farm/config/config.ts';
-import { labDirectory } from '../../farm/config/directory.ts';
+import { imagesDirectory, labDirectory } from '../../farm/config/directory.ts';
 import { cardsOf, type Farm } from '../../farm/config/farm.ts';
 import { addNodes } from '../../farm/edit/add-nodes.ts';
+import { chooseAccelerator } from '../../lab/accelerator.ts';
 import { type Lab, labKernelArgs, startLab } from '../../lab/lab.ts';
-import type { Card, Firmware, Rom, ServeCommand } from '../../lab/lab-plan.ts';
+import { type Accelerator, accelerators, type Card, type Firmware, type Rom, type ServeCommand } from '../../lab/lab-plan.ts';
 import { findSocketDirectory, machineSockets } from '../../lab/socket-paths.ts';
 import { commandName, commandPath } from '../package.ts';
 import { table } from '../text.ts';
 
 export interface LabChoice {
   readonly memoryMiB: number;
+  readonly accel: Accelerator | 'auto';
   /** Card, firmware and ROM are optional: `MachineOptions` has the defaults, and the firmware is `bios`. */
   readonly card?: Card;
   readonly firmware?: Firmware;
@@ -29,8 +33,8 @@ export async function bringUp(directory: string, count: number | undefined, choi
   const farm = await withNodes(directory, count);
   const network = farm.networks.find(({ link }) => link.kind === 'direct');
   if (network === undefined) throw new FarmError('config.invalid', "the farm has no network on this server's cards", 'add one to farm.yaml');
-  const { keep, signal, ...chosen } = choice;
-  const hardware = { firmware: 'bios' as const, ...chosen };
+  const { keep, signal, accel, ...chosen } = choice;
+  const hardware = { firmware: 'bios' as const, ...chosen, accelerator: await announceAccelerator(directory, farm, accel) };
   return startLab({
     directory: labDirectory(directory),
     farmDirectory: directory,
@@ -42,6 +46,18 @@ export async function bringUp(directory: string, count: number | undefined, choi
     keep,
     ...(signal === undefined ? {} : { signal }),
   });
+}
+
+export function accelOption(): Option {
+  return new Option('--accel <kind>', 'QEMU accelerator; auto uses KVM if a test boot succeeds').choices(['auto', ...accelerators]).default('auto');
+}
+
+async function announceAccelerator(directory: string, farm: Farm, requested: LabChoice['accel']): Promise<Accelerator> {
+  const kernels = farm.nodes.map(({ profile }) => join(imagesDirectory(directory), profile.image, 'current', 'kernel'));
+  const { accelerator, kvmFailure } = await chooseAccelerator(requested, kernels.find(existsSync));
+  const name = accelerator === 'kvm' ? 'KVM' : 'TCG (software emulation, slow)';
+  console.error(`accelerator: ${name}${kvmFailure === undefined ? '' : `; KVM is not used: ${kvmFailure}`}`);
+  return accelerator;
 }
 
 /** Returns the command that starts the server in a lab. */

@@ -18,11 +18,12 @@ import { fetchStatus } from '../farm-status.ts';
 import { openInterrupts } from '../interrupts.ts';
 import { numberArgument } from '../options.ts';
 import { table } from '../text.ts';
-import { bringUp, howToLook } from './bring-up.ts';
+import { accelOption, bringUp, howToLook, type LabChoice } from './bring-up.ts';
 
 interface DemoOptions {
   readonly directory: string;
   readonly machines: number;
+  readonly accel: LabChoice['accel'];
   readonly keep?: boolean;
   readonly rebuild?: boolean;
 }
@@ -40,6 +41,7 @@ export function demoCommand(): Command {
     .option('--machines <n>', 'how many machines', numberArgument(1, 64), 2)
     .option('--keep', 'leave it running, and say how to look inside')
     .option('--rebuild', 'build the node image anew although there is one')
+    .addOption(accelOption())
     .action(demo);
 }
 
@@ -56,7 +58,7 @@ async function demo(options: DemoOptions): Promise<void> {
   }
   const { signal } = openInterrupts(new FarmError('demo.interrupted', 'interrupted', 'everything was taken down'));
   console.log(`Switching on ${options.machines} machines without disks. Only farm answers in their network.`);
-  const lab = await bringUp(directory, options.machines, { memoryMiB: 512, keep: options.keep ?? false, signal });
+  const lab = await bringUp(directory, options.machines, { memoryMiB: 512, accel: options.accel, keep: options.keep ?? false, signal });
   try {
     const status = await watch(directory, lab, signal);
     console.log(`\n${clusterText(status)}`);

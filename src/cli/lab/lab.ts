@@ -10,7 +10,7 @@ import { type Card, type Firmware, firmwares, type Rom } from '../../lab/lab-pla
 import { farmDirectory, numberArgument } from '../options.ts';
 import { commandName } from '../package.ts';
 import { table } from '../text.ts';
-import { bringUp, howToLook, howToSee, serveCommand } from './bring-up.ts';
+import { accelOption, bringUp, howToLook, howToSee, type LabChoice, serveCommand } from './bring-up.ts';
 import { resumeLab, saveLab } from './save.ts';
 
 export function labCommand(): Command {
@@ -23,7 +23,8 @@ export function labCommand(): Command {
         .description("start the farm's nodes as virtual machines, with farm serve, in a network namespace of their own")
         .argument('[machines]', 'how many; missing nodes are added to the farm (default: all nodes, or 2)', numberArgument(1, 64))
         .option('--memory <MiB>', 'memory of each machine', numberArgument(64, 65_536), 512)
-        .addOption(new Option('--card <model>', 'network card of each machine').choices(['e1000', 'virtio-net-pci']))
+        .addOption(new Option('--nic, --card <model>', 'NIC model of each machine').choices(['e1000', 'virtio-net-pci']))
+        .addOption(accelOption())
         .addOption(new Option('--firmware <kind>', 'what each machine is switched on into').choices(firmwares).default('bios'))
         .option('--rom <file>', "another boot ROM on the card than QEMU's own, or none", romArgument)
         .option('--screen', 'give each machine a screen, a keyboard and a mouse, for a VNC viewer')
@@ -112,6 +113,7 @@ export function labCommand(): Command {
 
 interface UpOptions {
   readonly memory: number;
+  readonly accel: LabChoice['accel'];
   readonly card?: Card;
   readonly firmware: Firmware;
   readonly rom?: Rom;
