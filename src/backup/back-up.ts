@@ -1,6 +1,6 @@
 // Makes a backup of a farm while its nodes work. First come the files that nodes share, one by one; then everything else, as it is at one moment.
 import { existsSync, lstatSync, readdirSync, realpathSync, rmSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import type { Clock } from '../base/clock.ts';
 import { FarmError, systemCode, WireError } from '../base/errors.ts';
 import { amount, type Fields, fields, perhaps, readJson, text, texts, whole } from '../base/fields.ts';
@@ -13,10 +13,11 @@ import { holdJournals, holdOtherState, holdPath } from '../farm/roots/held-momen
 import { privateTrees } from '../farm/roots/private-directories.ts';
 import { byServerOrHere } from '../farm/roots/server-lock.ts';
 import type { OnProgress } from '../image/progress.ts';
+import { type DiskSurvey, disksFile, isSameDirectory, noteDisks, surveyDisks } from './disks.ts';
 import { type Frozen, freeze, thaw } from './frozen-paths.ts';
 import { noteBackup, usedPlaces } from './last-backup.ts';
 import { isWithin, type Link, linksOf, targetsBelow } from './linked-parts.ts';
-import { filesOfTag, filesTag, momentTag, openOrMake, type Snapshot } from './repository.ts';
+import { filesOfTag, filesTag, incompleteTag, momentTag, openOrMake, snapshots, type Snapshot } from './repository.ts';
 import { type Repository, restic, someUnread } from './restic.ts';
 import { objectsBelow, readSeen, stayed, writeSeen } from './seen-files.ts';
 
@@ -25,6 +26,8 @@ export interface BackupTerms {
   readonly repository: Repository;
   /** True if a new repository may be made in a place whose backups are gone. */
   readonly init: boolean;
+  /** True if disks that earlier backups saw are no longer expected. */
+  readonly forgetDisks: boolean;
   readonly clock: Clock;
   readonly onProgress: OnProgress;
   readonly signal?: AbortSignal;
@@ -42,7 +45,7 @@ interface Stored {
   readonly unread: readonly string[];
 }
 
-export interface BackupReport extends Stored {
+export interface BackupReport extends Stored, Pick<DiskSurvey, 'unmounted' | 'empty'> {
   /** Symlinks that lead out of the farm, and whose targets are not in the backup. */
   readonly keptLinks: readonly Link[];
 }
@@ -71,15 +74,24 @@ export async function backUp(terms: BackupTerms): Promise<BackupReport> {
     const earlier = await openOrMake(repository, farm.name, mayMake, signal);
     const links = linksOf(farm);
     const followed = links.filter(({ kind }) => kind === 'followed');
-    const files = await backUpFiles(terms, earlier, followed);
-    const moment = await backUpMoment(terms, earlier, followed, files?.id);
-    const parts = files === undefined ? [moment] : [files, moment];
+    const disks = surveyDisks(farm, links, terms.forgetDisks);
+    noteDisks(farm.directory, disks);
+    const { unmounted, empty, mounted } = disks;
+    const sources = { earlier, links: followed, mounted };
     const broken = links.filter(({ kind }) => kind === 'broken').map(({ path, target }) => `${path}: a symlink to ${target}, which is missing`);
+    const files = await backUpFiles(terms, sources);
+    const lacksFiles = [...unmounted, ...broken, ...(files?.unread ?? [])].length > 0;
+    const tags = [momentTag, ...(files === undefined ? [] : [filesOfTag(files.id)]), ...(lacksFiles ? [incompleteTag] : [])];
+    const moment = await backUpMoment(terms, sources, tags);
+    const id = moment.unread.length > 0 && !lacksFiles ? await tagIncomplete(terms, moment.id, earlier) : moment.id;
+    const parts = files === undefined ? [moment] : [files, moment];
     const unread = [...broken, ...parts.flatMap((part) => part.unread)];
-    noteBackup(farm.directory, { id: moment.id, time: terms.clock.now(), to: repository.location }, unread.length === 0);
+    noteBackup(farm.directory, { id, time: terms.clock.now(), to: repository.location }, unread.length + unmounted.length === 0);
     const sum = (of: (part: Stored) => number): number => parts.reduce((total, part) => total + of(part), 0);
     return {
-      id: moment.id,
+      id,
+      unmounted,
+      empty,
       addedBytes: sum(({ addedBytes }) => addedBytes),
       totalBytes: sum(({ totalBytes }) => totalBytes),
       files: sum((part) => part.files),
@@ -92,8 +104,19 @@ export async function backUp(terms: BackupTerms): Promise<BackupReport> {
   }
 }
 
+/** Marks the snapshot that was just made as incomplete, and returns the new id that restic gives it. */
+async function tagIncomplete({ repository, farm }: BackupTerms, id: string, earlier: readonly Snapshot[]): Promise<string> {
+  await restic(repository, ['tag', '--add', incompleteTag, id]);
+  const added = (await snapshots(repository, farm.name)).filter((snapshot) => !earlier.some((old) => old.id === snapshot.id));
+  const tagged = added.findLast(({ tags }) => tags.includes(incompleteTag));
+  if (tagged === undefined) throw new FarmError('backup.failed', `backup ${id} lacks files, and restic has not tagged it so`, 'run it again');
+  return tagged.id.slice(0, id.length);
+}
+
+type Sources = Pick<Part, 'earlier' | 'links' | 'mounted'>;
+
 /** Stores images, shared paths and uploads. Notes which objects the shared paths had. */
-async function backUpFiles(terms: BackupTerms, earlier: readonly Snapshot[], links: readonly Link[]): Promise<Stored | undefined> {
+async function backUpFiles(terms: BackupTerms, sources: Sources): Promise<Stored | undefined> {
   const { directory } = terms.farm;
   const entries = sharedEntries.filter((entry) => existsSync(join(directory, entry)));
   const seen = join(backupDirectory(directory), seenFile);
@@ -104,11 +127,11 @@ async function backUpFiles(terms: BackupTerms, earlier: readonly Snapshot[], lin
   try {
     const top = allSharedDirectory(directory);
     const before = `${seen}.before`;
-    const linked = links.filter(({ path }) => isWithin(path, 'shared')).map(({ path, target }) => ({ directory: join(directory, path), view: target }));
+    const linked = sources.links.filter(({ path }) => isWithin(path, 'shared')).map(({ path, target }) => ({ directory: join(directory, path), view: target }));
     const views = [...linked, ...frozen];
     writeSeen(before, objectsBelow(top, views));
     const excluded = [join(sharedDirectory(directory, checkpointsPath), '*'), join(directory, 'images', '*', '.build-*')];
-    const report = await store(terms, { entries, links, excluded, tags: [filesTag], earlier, frozen, step: 'store images and shared files' });
+    const report = await store(terms, { ...sources, entries, excluded, tags: [filesTag], frozen, step: 'store images and shared files' });
     const changed: string[] = [];
     const note = (path: string): void => void changed.push(join('shared', Buffer.from(path, 'latin1').toString()));
     writeSeen(seen, stayed(readSeen(before), objectsBelow(top, views), note));
@@ -120,7 +143,7 @@ async function backUpFiles(terms: BackupTerms, earlier: readonly Snapshot[], lin
 }
 
 /** Stores everything else as it is at one moment: farm.yaml, overlays, state, and what each node has written. */
-async function backUpMoment(terms: BackupTerms, earlier: readonly Snapshot[], links: readonly Link[], files: string | undefined): Promise<Stored> {
+async function backUpMoment(terms: BackupTerms, sources: Sources, tags: readonly string[]): Promise<Stored> {
   const { directory } = terms.farm;
   const held = heldDirectory(directory);
   const entries = readdirSync(directory).filter((entry) => !sharedEntries.includes(entry) && entry !== '.lab' && !entry.startsWith('farm.yaml.lock'));
@@ -131,7 +154,7 @@ async function backUpMoment(terms: BackupTerms, earlier: readonly Snapshot[], li
     join(state, 'private', '.farm-restore-*'),
     // The batch queue makes these anew when it starts.
     ...['batch/bin', 'batch/run', 'state/batch/lock', 'state/batch/troubles.json'].map((path) => join(directory, path)),
-    ...['cache', 'lock', 'holder', 'last', 'incomplete', 'places'].map((name) => join(own, name)),
+    ...['cache', 'lock', 'holder', 'last', 'incomplete', 'places', disksFile].map((name) => join(own, name)),
   ];
   rmSync(held, { recursive: true, force: true });
   makeOwnedDirectory(held, 0o700); // a server of another user puts its journals there
@@ -141,8 +164,7 @@ async function backUpMoment(terms: BackupTerms, earlier: readonly Snapshot[], li
     const here = (): void => holdJournals(directory, privateTrees(directory));
     await byServerOrHere(directory, { path: holdPath, body: '', here, meanwhile: 'a backup begins' }, terms.clock);
     holdOtherState(directory);
-    const tags = [momentTag, ...(files === undefined ? [] : [filesOfTag(files)])];
-    return await store(terms, { entries, links, excluded, tags, earlier, step: 'store what nodes have written' });
+    return await store(terms, { ...sources, entries, excluded, tags, step: 'store what nodes have written' });
   } finally {
     rmSync(backupHolder(directory), { force: true });
     rmSync(held, { recursive: true, force: true });
@@ -154,6 +176,8 @@ interface Part {
   readonly entries: readonly string[];
   /** Symlinks that are stored as the directories that they lead to, if they are among or below the entries. */
   readonly links: readonly Link[];
+  /** Mount points, by path from the farm's directory. */
+  readonly mounted: readonly string[];
   /** Absolute patterns of paths that are left out; only `*` after the farm's directory is special. */
   readonly excluded: readonly string[];
   readonly tags: readonly string[];
@@ -164,13 +188,13 @@ interface Part {
 
 async function store(
   { farm, repository, onProgress, signal }: BackupTerms,
-  { entries, links, excluded, tags, earlier, frozen = [], step }: Part,
+  { entries, links, mounted, excluded, tags, earlier, frozen = [], step }: Part,
 ): Promise<Stored> {
   const { directory, name } = farm;
   const parent = earlier.findLast((snapshot) => snapshot.tags.includes(tags[0] ?? ''));
   const escaped = (pattern: string): string => directory.replace(/[\\*?[]/g, '\\$&') + pattern.slice(directory.length);
   const followed = links.filter(({ path }) => entries.some((entry) => isWithin(path, entry)));
-  const ownPaths = followed.flatMap((link) => repositoryBelow(link, repository));
+  const ownPaths = [...followed.map(({ path }) => path), ...mounted].flatMap((path) => repositoryBelow(directory, path, repository));
   const patterns = [...excluded, ...ownPaths.map((path) => join(directory, path.replace(/[\\*?[]/g, '\\$&')))];
   // Some versions of restic store a target even if a pattern excludes it.
   const isExcluded = (path: string): boolean => ownPaths.includes(path) || excluded.some((pattern) => matches(path, relative(directory, pattern)));
@@ -208,11 +232,14 @@ function matches(path: string, pattern: string): boolean {
   return new RegExp(`^${source}$`).test(path);
 }
 
-/** Returns the path of the repository from the farm's directory, if it lies where this symlink leads. A backup must not contain itself. */
-function repositoryBelow({ path, target }: Link, { location }: Repository): readonly string[] {
+/** Returns the path of the repository from the farm's directory, if it lies below this symlink or mount point. A backup must not contain itself. */
+function repositoryBelow(directory: string, path: string, { location }: Repository): readonly string[] {
   if (!location.startsWith('local:')) return [];
   const real = realpathSync(location.slice('local:'.length));
-  return isWithin(real, target) ? [join(path, relative(target, real))] : [];
+  for (let above = real; above !== '/'; above = dirname(above)) {
+    if (isSameDirectory(above, join(directory, path))) return [join(path, relative(above, real))];
+  }
+  return [];
 }
 
 /** Returns true if a path that restic names is known to be gone. restic garbles names that are not UTF-8, so those cannot be looked up. */

@@ -32,8 +32,8 @@ function placesFile(directory: string): string {
   return join(backupDirectory(directory), 'places');
 }
 
-function writeNote(directory: string, path: string, note: string): void {
-  writeFileSync(`${path}.new`, note, { mode: 0o600 });
+export function writeNote(directory: string, path: string, note: string): void {
+  writeFileSync(`${path}.new`, note, { mode: 0o600, flush: true });
   giveToOwner(`${path}.new`, backupDirectory(directory));
   renameSync(`${path}.new`, path);
 }

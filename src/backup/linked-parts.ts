@@ -10,6 +10,8 @@ export interface Link {
   readonly target: string;
   /** `followed`: the backup has the files of the target. `broken`: it should have them, but the target is missing. `kept`: it has only the symlink. */
   readonly kind: 'followed' | 'broken' | 'kept';
+  /** True if it stands for a directory that may be on another disk. */
+  readonly isPart: boolean;
 }
 
 type Layout = Pick<Farm, 'directory' | 'profiles'>;
@@ -38,11 +40,11 @@ export function linksOf(farm: Layout): readonly Link[] {
     const place = join(top, path);
     if (lstatSync(place, { throwIfNoEntry: false })?.isSymbolicLink() !== true) return [];
     const isPart = movable.test(path) || shared.some((one) => isWithin(one, path));
-    if (!existsSync(place)) return isPart ? [{ path, target: readlinkSync(place), kind: 'broken' }] : [];
+    if (!existsSync(place)) return isPart ? [{ path, target: readlinkSync(place), kind: 'broken', isPart }] : [];
     const target = realpathSync(place);
     if (isWithin(target, top)) return [];
     const isFollowed = isPart && statSync(target).isDirectory() && !isWithin(top, target) && namesIn(target).length > 0;
-    return [{ path, target, kind: isFollowed ? 'followed' : 'kept' }];
+    return [{ path, target, kind: isFollowed ? 'followed' : 'kept', isPart }];
   };
   const linksIn = (directory: string): readonly Link[] =>
     readdirSync(join(top, directory)).flatMap((name) => {

@@ -20,6 +20,8 @@ const otherRemote = /^([^/]*:|\\\\)/;
 /** A backup has two snapshots of restic: `files` of what all nodes share, and then the moment of the farm's own state, which completes the backup. */
 export const momentTag = 'farm';
 export const filesTag = 'farm-files';
+/** Tag of a moment whose backup lacks files. */
+export const incompleteTag = 'farm-incomplete';
 /** A moment has a further tag, which names the snapshot with its files. */
 const filesOfPrefix = 'files-';
 
@@ -32,10 +34,12 @@ export interface Snapshot {
   readonly tags: readonly string[];
 }
 
-/** A complete backup of a farm. */
+/** A finished backup of a farm. */
 export interface Backup extends Snapshot {
   /** The snapshot with images, shared paths and uploads; undefined if the farm had none. */
   readonly files: string | undefined;
+  /** False if files could not be read, or a disk was not mounted. */
+  readonly isComplete: boolean;
 }
 
 /** Returns the place `to` in the form of restic. Directories are relative to `from`. Throws `backup.place`. */
@@ -119,9 +123,9 @@ export function filesOfTag(snapshot: string): string {
   return `${filesOfPrefix}${snapshot}`;
 }
 
-/** Returns the complete backups among all snapshots, the oldest first. */
+/** Returns the finished backups among all snapshots, the oldest first. */
 export function backupsIn(all: readonly Snapshot[]): readonly Backup[] {
   return all
     .filter(({ tags }) => tags.includes(momentTag))
-    .map((snapshot) => ({ ...snapshot, files: snapshot.tags.find((tag) => tag.startsWith(filesOfPrefix))?.slice(filesOfPrefix.length) }));
+    .map((snapshot) => ({ ...snapshot, isComplete: !snapshot.tags.includes(incompleteTag), files: snapshot.tags.find((tag) => tag.startsWith(filesOfPrefix))?.slice(filesOfPrefix.length) }));
 }

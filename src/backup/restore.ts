@@ -4,13 +4,13 @@ import { basename, dirname, join } from 'node:path';
 import type { Clock } from '../base/clock.ts';
 import { FarmError, WireError } from '../base/errors.ts';
 import { fields, readJson, text } from '../base/fields.ts';
-import { syncDirectory } from '../base/journal.ts';
+import { run } from '../base/processes.ts';
 import { makeDirectory } from '../base/make-directory.ts';
 import { makeOwnedDirectory } from '../base/owner.ts';
 import { configFile, heldDirectory, privateDirectory, stateDirectory } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
 import { isHeld } from '../farm/roots/held-moment.ts';
-import { wipePath } from '../farm/roots/private-directories.ts';
+import { installReplacement, removePrivate, replacementDirectory, wipePath } from '../farm/roots/private-directories.ts';
 import { byServerOrHere } from '../farm/roots/server-lock.ts';
 import type { OnProgress } from '../image/progress.ts';
 import { skipNumbers } from '../tree/private/skip-numbers.ts';
@@ -107,6 +107,7 @@ export async function restoreNode(terms: RestoreTerms, farm: string, node: strin
     if (!existsSync(heldDirectory(stage))) throw absent(terms.backup, `what ${node} has written`);
     placeHeld(heldDirectory(stage), stateDirectory(stage));
     await skipNumbers(privateDirectory(stage, node));
+    await run('sync', ['-f', stage]); // The new tree must be on disk before the old one is deleted.
     terms.signal?.throwIfAborted();
     await replaceTree(farm, node, stage, clock);
     return faults;
@@ -115,23 +116,18 @@ export async function restoreNode(terms: RestoreTerms, farm: string, node: strin
   }
 }
 
-/** Puts the tree in `stage` in place of the node's. A running server has the old tree open, and has to wipe it itself. */
+/** Puts the tree in `stage` in place of the node's. A running server has the old tree open, so it swaps them itself. */
 async function replaceTree(farm: string, node: string, stage: string, clock: Clock): Promise<void> {
   if (isHeld(farm)) throw new FarmError('private.refused', `a backup reads what ${node} has written`, 'restore it when the backup has ended');
-  const [restored, to] = [privateDirectory(stage, node), privateDirectory(farm, node)];
-  const here = (): void => {
-    const replaced = join(stage, 'replaced');
-    if (isThere(to)) renameSync(to, replaced);
-    try {
-      renameSync(restored, to);
-    } catch (error) {
-      if (isThere(replaced)) renameSync(replaced, to);
-      throw error;
-    }
-  };
+  const replacement = replacementDirectory(farm, node);
+  // A restore that was killed may have left a replacement.
+  installReplacement(farm, node);
+  if (isThere(replacement)) renameSync(replacement, join(stage, 'superseded'));
+  renameSync(privateDirectory(stage, node), replacement);
+  const here = (): void => removePrivate(farm, node);
   await byServerOrHere(farm, { path: wipePath, body: node, here, meanwhile: 'a private tree is being restored' }, clock);
-  if (isThere(restored)) renameSync(restored, to);
-  syncDirectory(dirname(to));
+  // A server of 0.2.0 only wipes.
+  if (isThere(replacement)) renameSync(replacement, privateDirectory(farm, node));
 }
 
 function absent({ time }: Backup, what: string): FarmError {

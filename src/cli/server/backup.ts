@@ -17,6 +17,7 @@ const toOption = ['--to <place>', 'a directory, or sftp:USER@HOST:/DIR (default:
 interface BackupOptions {
   readonly to?: string;
   readonly init?: boolean;
+  readonly forgetDisks?: boolean;
 }
 
 export function backupCommand(): Command {
@@ -29,11 +30,12 @@ export function backupCommand(): Command {
     .description('back up images, shared files, state and what nodes have written, while they work; encrypted, and only what is new')
     .option(...toOption)
     .option('--init', 'start over in a place whose earlier backups are gone, such as a new disk')
+    .option('--forget-disks', 'no longer expect disks that were mounted in the farm during earlier backups')
     .action(async (options: BackupOptions, command: Command) => makeBackup(farmDirectory(command), options))
     .addCommand(list);
 }
 
-async function makeBackup(directory: string, { to, init = false }: BackupOptions): Promise<void> {
+async function makeBackup(directory: string, { to, init = false, forgetDisks = false }: BackupOptions): Promise<void> {
   const farm = loadFarm(directory);
   const repository = repositoryOf(farm, to);
   const { passwordFile } = farm.backup;
@@ -44,13 +46,19 @@ async function makeBackup(directory: string, { to, init = false }: BackupOptions
   const progress = openProgress(process.stdout);
   const { signal } = interrupts;
   try {
-    const report = await backUp({ farm, repository, init, clock: systemClock, onProgress: progress.show, signal });
+    const report = await backUp({ farm, repository, init, forgetDisks, clock: systemClock, onProgress: progress.show, signal });
     progress.done(`backup ${report.id}: ${report.files} files, ${sizeText(report.totalBytes)}, of which ${sizeText(report.addedBytes)} are new`);
     tellChanged(report, progress.done);
     for (const { path, target } of report.keptLinks) progress.done(printable(`${path} is stored as a symlink: ${target} is not in the backup`));
+    for (const path of report.empty) progress.done(printable(`${path} is empty: if its files are on another disk, that is not mounted`));
     progress.show('remove old backups');
     const removed = await prune(repository, farm.name, farm.backup.keep, signal);
     if (removed > 0) progress.done(`${removed} old ${removed === 1 ? 'backup' : 'backups'} removed`);
+    if (report.unmounted.length > 0) {
+      const names = [...report.unmounted, ...report.unread.slice(0, shownMost)].map(printable).join('\n  ');
+      const hint = 'mount the disk and run it again; if the disk is gone for good, remove it from /etc/fstab and add --forget-disks';
+      throw new FarmError('backup.unmounted', `the backup lacks the files of:\n  ${names}`, hint);
+    }
     if (report.unread.length > 0) {
       const names = report.unread.slice(0, shownMost).join('\n  ');
       throw new FarmError(
@@ -81,11 +89,11 @@ async function showList(directory: string, { to, json }: { to?: string; json?: b
   if (json === true)
     console.log(
       JSON.stringify(
-        backups.map(({ id, time }) => ({ id, time: new Date(time).toISOString() })),
+        backups.map(({ id, time, isComplete }) => ({ id, time: new Date(time).toISOString(), incomplete: isComplete ? undefined : true })),
         undefined,
         2,
       ),
     );
   else if (backups.length === 0) console.log('There is no backup yet.');
-  else process.stdout.write(table([['ID', 'TIME (UTC)'], ...backups.map(({ id, time }) => [id.slice(0, 8), timeText(time)])]));
+  else process.stdout.write(table([['ID', 'TIME (UTC)'], ...backups.map(({ id, time, isComplete }) => [id.slice(0, 8), `${timeText(time)}${isComplete ? '' : '  incomplete'}`])]));
 }

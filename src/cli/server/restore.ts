@@ -78,6 +78,7 @@ async function bringBack(
   const progress = openProgress(process.stdout);
   try {
     const backup = await chooseBackup(repository, farm, at);
+    if (!backup.isComplete) progress.done(`warning: backup ${backup.id.slice(0, 8)} is incomplete; farm backup list shows others for --at`);
     const faults = await work({ repository, backup, onProgress: progress.show, signal: interrupts.signal });
     if (faults.length === 0) return progress.done(`${what} is as it was at ${timeText(backup.time)} UTC`);
     const names = faults.map(printable).join('\n  ');

@@ -1,5 +1,5 @@
 // The moment of a farm's state that a backup reads. Its journals get further names that tell how long they were; private trees leave their files as they are.
-import { linkSync, lstatSync, readdirSync, rmSync } from 'node:fs';
+import { chownSync, constants, copyFileSync, type Stats, linkSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
 import { makeOwnedDirectory } from '../../base/owner.ts';
@@ -34,13 +34,26 @@ function holdFile(farm: string, path: string): void {
     const held = join(heldDirectory(farm), `${path}.${before.size}`);
     makeOwnedDirectory(dirname(held), 0o700);
     try {
-      linkSync(from, held);
-      if (lstatSync(held).ino === before.ino) return;
+      if (linkOrCopy(from, held).ino === before.ino) return;
       rmSync(held); // the file was replaced after its size was read
     } catch (error) {
       if (systemCode(error) !== 'ENOENT') throw error; // it was removed or renamed at this moment
     }
   }
+}
+
+/** Makes a hard link, or a copy if `from` is on another mount. Returns the status of the original afterwards. */
+function linkOrCopy(from: string, to: string): Stats {
+  try {
+    linkSync(from, to);
+    return lstatSync(to);
+  } catch (error) {
+    if (systemCode(error) !== 'EXDEV') throw error;
+  }
+  copyFileSync(from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
+  const original = lstatSync(from);
+  if (process.geteuid?.() === 0) chownSync(to, original.uid, original.gid);
+  return original;
 }
 
 function namesIn(directory: string): readonly string[] {

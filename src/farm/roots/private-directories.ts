@@ -3,7 +3,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, readdirSync, renameSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { FarmError, sentence, systemCode } from '../../base/errors.ts';
 import { syncDirectory } from '../../base/journal.ts';
@@ -65,7 +65,20 @@ export function recordedVersions(farm: string): ReadonlyMap<string, string> {
   return versions;
 }
 
-/** Removes the directory of a private tree. */
+/** Returns where `farm restore` puts a complete tree that is to replace the node's. */
+export function replacementDirectory(farm: string, node: string): string {
+  return privateDirectory(farm, `.farm-restore-ready.${node}`);
+}
+
+/** Gives a node without a tree its replacement, if there is one. */
+export function installReplacement(farm: string, node: string): void {
+  const [from, to] = [replacementDirectory(farm, node), privateDirectory(farm, node)];
+  if (!existsSync(from) || existsSync(to)) return;
+  renameSync(from, to);
+  syncDirectory(dirname(to));
+}
+
+/** Removes the directory of a private tree. A replacement takes its place before any file is deleted. */
 export function removePrivate(farm: string, node: string): void {
   atOnce(removingPrivate(farm, node));
 }
@@ -77,7 +90,13 @@ export function* removingPrivate(farm: string, node: string): Steps {
   try {
     renameSync(join(top, node), aside);
   } catch (error) {
-    if (systemCode(error) === 'ENOENT') return;
+    if (systemCode(error) === 'ENOENT') return installReplacement(farm, node);
+    throw error;
+  }
+  try {
+    installReplacement(farm, node);
+  } catch (error) {
+    renameSync(aside, join(top, node));
     throw error;
   }
   syncDirectory(top);
@@ -90,15 +109,19 @@ export function* removingPrivate(farm: string, node: string): Steps {
   rmSync(aside, { recursive: true, force: true });
 }
 
-/** Removes the rest of trees that were being wiped during a crash. */
+/** Completes the wipes and replacements that a crash has interrupted. */
 export function finishWiping(farm: string): void {
   const top = join(stateDirectory(farm), 'private');
   if (!existsSync(top)) return;
-  for (const name of readdirSync(top)) if (name.startsWith(wipedPrefix)) rmSync(join(top, name), { recursive: true, force: true });
+  for (const name of readdirSync(top).filter((entry) => entry.startsWith(wipedPrefix))) {
+    installReplacement(farm, name.slice(wipedPrefix.length, name.lastIndexOf('-')));
+    rmSync(join(top, name), { recursive: true, force: true });
+  }
 }
 
 /** Wipes a private tree: the running server does it, or this process if none runs. Throws `private.refused`. */
 export async function wipePrivate(farm: string, node: string, clock: Clock): Promise<void> {
   if (isHeld(farm)) throw new FarmError('private.refused', `a backup reads what ${node} has written`, 'wipe it when the backup has ended');
+  rmSync(replacementDirectory(farm, node), { recursive: true, force: true }); // left by a restore that was killed
   await byServerOrHere(farm, { path: wipePath, body: node, here: () => removePrivate(farm, node), meanwhile: 'a private tree is being wiped' }, clock);
 }
