@@ -1,5 +1,5 @@
 // farm unit: prints, writes or installs the systemd service of this farm, its socket units if wanted, or the timer of its backups.
-import { mkdirSync, realpathSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, realpathSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { FarmError } from '../../base/errors.ts';
@@ -64,7 +64,8 @@ function serverUnits(farm: Farm, program: readonly string[], options: UnitOption
   if (user !== undefined && options.install === true) refuseStranger(user, farm.directory);
   if (user !== undefined) refuseClosed(user, program, farm.directory);
   const queue = farm.batch === undefined ? [] : [batchUnit(farm, program)];
-  return [{ name: 'farm.service', text: unitText(farm, { program, user, sockets: sockets.map(({ name }) => name) }) }, ...sockets, ...queue];
+  const hasShadowGroup = /^shadow:/m.test(readFileSync('/etc/group', 'utf8'));
+  return [{ name: 'farm.service', text: unitText(farm, { program, user, hasShadowGroup, sockets: sockets.map(({ name }) => name) }) }, ...sockets, ...queue];
 }
 
 async function install({ directory }: Farm, units: readonly UnitFile[], options: UnitOptions): Promise<void> {

@@ -97,7 +97,8 @@ async function add(directory: string, people: readonly Person[], options: Common
   if (json) printJson({ added: users.map((user) => userJson(user, made.get(user.name))), known, notes });
   else {
     for (const note of notes) tell(note);
-    if (known.length > 0) tell(`users already, and unchanged: ${known.join(', ')}`);
+    const unchanged = known.filter((name) => !edited.closed.has(name));
+    if (unchanged.length > 0) tell(`users already, and unchanged: ${unchanged.join(', ')}`);
     if (dryRun) return printDifference(edited);
     (made.size > 0 ? process.stderr : process.stdout).write(userLines(users));
     printSlips(farm, made);

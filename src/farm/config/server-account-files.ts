@@ -28,7 +28,7 @@ export function readServerAccounts({ usersFromServer: wanted }: Pick<Farm, 'user
     // Without passwords the file only says which accounts are closed, so a server that may not read it goes on with a warning.
     const found = serverAccounts(wanted, { ...texts, shadow: '' });
     if (found.users.length === 0) return found;
-    const warning = `locked and expired accounts stay open to ssh keys on nodes: ${error.message}; run farm as root or in the group shadow`;
+    const warning = `locked and expired accounts stay open to ssh keys on nodes: ${error.message}; run farm as root or in the group shadow, as a new unit of farm unit --user NAME does`;
     return { ...found, warnings: [...found.warnings, warning] };
   }
 }

@@ -54,6 +54,16 @@ export function setPasswords(text: string, hashes: ReadonlyMap<string, string | 
   );
 }
 
+/** Returns `text` with `locked` or `expires` set for these users. Throws `users.missing`, `users.flow`. */
+export function setStatuses(text: string, statuses: ReadonlyMap<string, AccountStatus>): string {
+  if (statuses.size === 0) return text;
+  return edited(text, [...statuses.keys()], (block, name) =>
+    rewritten(block, (document) => {
+      for (const [key, value] of Object.entries(statuses.get(name) ?? {})) document.setIn([keyOf(document) ?? name, key], value);
+    }),
+  );
+}
+
 /** Returns `text` without these users. Comments in lines of their own stay. Throws `users.missing`, `users.flow`. */
 export function removeUsers(text: string, names: readonly string[]): string {
   return edited(text, [...new Set(names)], () => undefined);

@@ -8,6 +8,8 @@ export interface UnitTerms {
   readonly user: string | undefined;
   /** Names of the socket units of `farm unit --sockets`. */
   readonly sockets?: readonly string[];
+  /** True if this machine has the group `shadow`. A unit that names a missing group does not start. */
+  readonly hasShadowGroup?: boolean;
   /** Address of the documentation, which `systemctl status` shows. */
   readonly doc?: string;
 }
@@ -25,12 +27,14 @@ const ownership = ['CAP_CHOWN', 'CAP_DAC_OVERRIDE', 'CAP_FOWNER', 'CAP_FSETID', 
 type UnitFarm = Pick<Farm, 'directory' | 'name' | 'usersFromServer'> &
   Partial<Pick<Farm, 'batch'>> & { readonly profiles: readonly { readonly shared: readonly unknown[] }[] };
 
-export function unitText(farm: UnitFarm, { program, user, sockets = [], doc }: UnitTerms): string {
+export function unitText(farm: UnitFarm, { program, user, sockets = [], hasShadowGroup = false, doc }: UnitTerms): string {
   const { directory, name } = farm;
   const isSharing = farm.profiles.some(({ shared }) => shared.length > 0);
   const open = sockets.length === 0 ? network : unboundNetwork;
   const capabilities = user === undefined || isSharing ? [...open, ...ownership] : open;
   const inTemporary = [directory, ...program].some((path) => /^\/(?:var\/)?tmp\//.test(path));
+  // /etc/shadow also says which accounts are closed. The capabilities for shared paths suffice to read it.
+  const readsShadow = farm.usersFromServer !== undefined && (farm.usersFromServer.passwords || (hasShadowGroup && !isSharing));
   const lines = [
     '# Made by: farm unit',
     '[Unit]',
@@ -51,7 +55,7 @@ export function unitText(farm: UnitFarm, { program, user, sockets = [], doc }: U
     'LimitNOFILE=65536',
     ...(user === undefined ? [] : [`User=${specifiers(user)}`, `AmbientCapabilities=${capabilities.join(' ')}`]),
     // Members of the group shadow may read the password hashes: Debian's base-passwd.
-    ...(user !== undefined && farm.usersFromServer?.passwords === true ? ['SupplementaryGroups=shadow'] : []),
+    ...(user !== undefined && readsShadow ? ['SupplementaryGroups=shadow'] : []),
     `CapabilityBoundingSet=${capabilities.join(' ')}`,
     'NoNewPrivileges=yes',
     'ProtectSystem=strict',

@@ -1,7 +1,8 @@
 // Writes new users into farm.yaml: all of them, or none.
 import { parseFarm } from '../config/config.ts';
 import { type EditedConfig, editConfig } from '../edit/edit-config.ts';
-import { insertUsers } from '../edit/users-text.ts';
+import { entryPlaces } from '../edit/map-text.ts';
+import { insertUsers, setStatuses } from '../edit/users-text.ts';
 import { hashPassword } from './passwords.ts';
 import type { Person, Secret } from './person.ts';
 import { planUsers, type UsersPlan } from './plan-users.ts';
@@ -21,11 +22,11 @@ export async function addUsers(
 ): Promise<AddedUsers> {
   const hashes = new Map<Person, string | undefined>();
   const edit = async (isTrial: boolean): Promise<AddedUsers> => {
-    let plan: UsersPlan = { added: [], known: [], notes: [] };
+    let plan: UsersPlan = { added: [], known: [], closed: new Map(), notes: [] };
     const change = (text: string): string => {
-      plan = planUsers(people, takenAccounts(parseFarm(text, directory)));
+      plan = planUsers(people, takenAccounts(parseFarm(text, directory)), new Set(entryPlaces(text, 'users')?.keys()));
       const entries = plan.added.map(({ person, entry }) => ({ ...entry, password: hashes.get(person) }));
-      return insertUsers(text, entries);
+      return insertUsers(setStatuses(text, plan.closed), entries);
     };
     const edited = await editConfig(directory, change, isTrial);
     return { ...edited, ...plan };

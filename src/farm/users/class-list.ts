@@ -5,6 +5,7 @@ import { hasValues, linesOf, rowsFrom, saidSeparator, separators } from '../impo
 import type { Row } from '../import/csv-rows.ts';
 import { fullNameOf, splitName } from './login-names.ts';
 import { filled, listedSecret, type People, type Person } from './person.ts';
+import { isStatusHeading, rowStatus } from './status-columns.ts';
 
 const columns = ['login', 'given', 'family', 'name', 'uid', 'password', 'groups'] as const;
 type Column = (typeof columns)[number];
@@ -31,12 +32,12 @@ export function readClassList(text: string, source: string): People {
   const [first, ...rows] = rowsFrom(lines, heading, source);
   const names = first?.cells.map((cell) => cell.trim()) ?? [];
   const found = names.map(columnOf).map((column, index, all) => (all.indexOf(column) === index ? column : undefined));
-  const ignored = names.filter((name, index) => found[index] === undefined && name !== '');
+  const ignored = names.filter((name, index) => found[index] === undefined && name !== '' && !isStatusHeading(name));
   const notes = ignored.map((name) => `not imported: column ${name}`);
   const people = rows
     .filter(hasValues)
     .filter(({ cells }) => !cells.every((cell, index) => cell.trim() === (names[index] ?? ''))) // joined lists repeat their heading
-    .map((row) => personOf(row, found, source, notes));
+    .map((row) => personOf(row, found, source, notes, names));
   return { people, notes };
 }
 
@@ -74,13 +75,14 @@ function noHeading(source: string): FarmError {
   return new FarmError('import.invalid', `${source}:1: no heading says which column has the names`, hint);
 }
 
-function personOf({ line, cells }: Row, found: readonly (Column | undefined)[], source: string, notes: string[]): Person {
+function personOf({ line, cells }: Row, found: readonly (Column | undefined)[], source: string, notes: string[], names: readonly string[] = []): Person {
   const cell = (column: Column): string | undefined => filled(cells[found.indexOf(column)]);
   // Beside a column of given names, `Name` is the family name.
   const family = found.includes('family') ? cell('family') : cell('name');
   const isSplit = found.includes('given') || !found.includes('name');
   const parts = isSplit ? { given: cell('given') ?? '', family: family ?? '' } : splitName(cell('name') ?? '');
   const who = `${source}:${line}: ${cell('login') ?? fullNameOf(parts)}`;
+  const status = rowStatus(names, cells, who, notes);
   const isWide = cells.slice(found.length).some((each) => each.trim() !== '');
   return {
     place: `${source}:${line}`,
@@ -89,7 +91,8 @@ function personOf({ line, cells }: Row, found: readonly (Column | undefined)[], 
     parts,
     uid: cell('uid'),
     groups: cell('groups')?.match(/[^\s,;|]+/g) ?? [],
-    secret: listedSecret(cell('password'), who, notes),
+    status,
+    secret: status.locked ? { kind: 'none' } : listedSecret(cell('password'), who, notes),
     faults: isWide ? [{ says: 'the line has more cells than the heading', remedy: 'put a cell with a comma or semicolon in quotes' }] : [],
   };
 }

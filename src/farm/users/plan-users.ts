@@ -1,5 +1,6 @@
 // Decides which people become users, with which login and number, and finds all reasons why some cannot. Pure.
 import { FarmError } from '../../base/errors.ts';
+import type { AccountStatus } from '../config/account-status.ts';
 import type { UserAccount } from '../config/accounts.ts';
 import type { UserEntry } from '../edit/users-text.ts';
 import { freeLogin, loginStem } from './login-names.ts';
@@ -9,13 +10,15 @@ import { nextUid, type TakenAccounts } from './taken-accounts.ts';
 
 export interface UsersPlan {
   readonly added: readonly { readonly person: Person; readonly entry: Omit<UserEntry, 'password'> }[];
-  /** Logins of the people of a list who are users already. They stay as they are. */
+  /** Logins of the people of a list who are users already. */
   readonly known: readonly string[];
+  /** The new status of known users whom the list closes, by login. Nothing else of a known user changes. */
+  readonly closed: ReadonlyMap<string, AccountStatus>;
   readonly notes: readonly string[];
 }
 
-/** Throws `users.invalid` with a line for each fault. */
-export function planUsers(people: readonly Person[], taken: TakenAccounts): UsersPlan {
+/** Throws `users.invalid` with a line for each fault. `editable` has the logins whose entries can be changed. */
+export function planUsers(people: readonly Person[], taken: TakenAccounts, editable: ReadonlySet<string>): UsersPlan {
   const known = knownPeople(people, taken.users);
   const fresh = people.filter((person) => !known.has(person));
   const clashesOf = clashFinder(taken);
@@ -46,7 +49,8 @@ export function planUsers(people: readonly Person[], taken: TakenAccounts): User
       },
     };
   });
-  return { added, known: [...known.values()], notes: [...statusNotes(added), ...stillOpenNotes(known, taken.users), ...groupNotes(added)] };
+  const { closed, notes } = planClosing(known, taken.users, editable);
+  return { added, closed, known: [...known.values()], notes: [...statusNotes(added), ...notes, ...groupNotes(added)] };
 }
 
 /** Finds the people of a list who are users: by login, unless number or name say that it is somebody else; without a login by their full name. */
@@ -115,16 +119,28 @@ function statusNotes(added: UsersPlan['added']): readonly string[] {
   });
 }
 
-/** An import changes no user, so it names those whom the list has closed since. */
-function stillOpenNotes(known: ReadonlyMap<Person, string>, users: readonly UserAccount[]): readonly string[] {
+/** Finds the users whom the list has closed since. An import never opens an account, or extends it. */
+function planClosing(known: ReadonlyMap<Person, string>, users: readonly UserAccount[], editable: ReadonlySet<string>): Pick<UsersPlan, 'closed' | 'notes'> {
   const byName = new Map(users.map((user) => [user.name, user]));
-  return [...known].flatMap(([{ place, status = {} }, name]) => {
-    const user = byName.get(name);
-    if (user?.locked === true) return [];
-    if (status.locked === true) return [`${place}: ${name} is locked or has expired, but is not locked on nodes: write \`locked: true\` in farm.yaml`];
-    if (status.expires === undefined || status.expires === user?.expires) return [];
-    return [`${place}: ${name} expires on ${status.expires}, but not on nodes: write \`expires: ${status.expires}\` in farm.yaml`];
-  });
+  const closed = new Map<string, AccountStatus>();
+  const notes: string[] = [];
+  for (const [{ place, login, status = {} }, name] of known) {
+    const { locked, expires, fullName } = byName.get(name) ?? {};
+    if (locked || !(status.locked || (status.expires !== undefined && status.expires !== expires))) continue;
+    const [state, setting] = status.locked
+      ? ['is locked or has expired', '`locked: true`']
+      : [`expires on ${status.expires}`, `\`expires: ${status.expires}\``];
+    const fact = `${place}: ${name} ${state}`;
+    if (!status.locked && expires !== undefined && expires < (status.expires ?? '')) {
+      notes.push(`${fact}, but earlier on nodes: write ${setting} in farm.yaml`);
+    } else if (login === undefined && users.filter((user) => user.fullName === fullName).length > 1) {
+      notes.push(`${fact}, or a namesake is meant: write ${setting} for the right user in farm.yaml`);
+    } else if (editable.has(name)) {
+      closed.set(name, status);
+      notes.push(`${fact}, and gets ${setting}`);
+    } else notes.push(`${fact}, but not on nodes: write ${setting} in farm.yaml, or close the account on this server`);
+  }
+  return { closed, notes };
 }
 
 function groupNotes(added: UsersPlan['added']): readonly string[] {

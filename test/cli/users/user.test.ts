@@ -197,9 +197,32 @@ describe('farm user import', () => {
     if (locked === true) expect(account('eva')?.password).toBeUndefined();
   });
 
-  it('names a user whom the list has closed since, and a locked user who gets a password', async () => {
+  it.each([
+    ['suspended', 'True', 'False'],
+    ['accountEnabled', 'FALSE', 'TRUE'],
+    ['Status [READ ONLY]', 'Suspended', 'Active'],
+    ['disabled', '1', ''],
+    ['gesperrt', 'ja', 'nein'],
+    ['userAccountControl', '514', '512'],
+  ])('locks new and known users by the column %s', async (heading, closed, open) => {
+    const { stderr } = await user('import', file('class.csv', `login,${heading}\nann,${closed}\nbob,${open}\neva,${closed}\nida,perhaps\n`));
+    expect(['ann', 'bob', 'eva', 'ida'].map((name) => account(name)?.locked)).toEqual([true, undefined, true, undefined]);
+    expect(account('eva')?.password).toBeUndefined();
+    expect(stderr).toContain(`ida has "perhaps" in column ${heading}, which is not understood`);
+    expect(stderr).toContain('unchanged: bob\n');
+    await user('import', file('class.csv', `login,${heading}\nann,${open}\n`));
+    expect(config()).toContain('ann: { uid: 1001, full_name: Ann Example, locked: true } # room 2');
+  });
+
+  it('shortens the life of a known account, and never extends it', async () => {
+    for (const day of [47_483, 47_482, 47_484]) await user('import', file('people.ldif', `dn: uid=bob\nuid: bob\nshadowExpire: ${day}\n`));
+    expect(account('bob')?.expires).toBe('2100-01-01');
+  });
+
+  it('locks a user whom the list has closed since, and names a locked user who gets a password', async () => {
     const { stderr } = await user('import', file('people.ldif', 'dn: uid=bob\nuid: bob\nshadowExpire: 1\n\ndn: uid=eva\nuid: eva\nshadowExpire: 1\n'));
-    expect(stderr).toContain('bob is locked or has expired, but is not locked on nodes');
+    expect(stderr).toContain('bob is locked or has expired, and gets `locked: true`');
+    expect(account('bob')?.locked).toBe(true);
     expect((await user('passwd', 'eva', '--make-password')).stderr).toContain('eva cannot log in until');
     expect((await user('list')).stdout).toMatch(/\neva +1003 +locked /);
   });

@@ -1,0 +1,40 @@
+// Reads the columns of a table that say whether an account is closed, as directory services export them.
+import type { AccountStatus } from '../config/account-status.ts';
+import { wordOf } from '../import/columns.ts';
+
+const yes = /^(?:true|yes|y|1|x|wahr|ja|vrai|oui|verdadero|si)$/;
+const no = /^(?:false|no|n|0|falsch|nein|faux|non|falso)$/;
+const openWords = 'active|enabled|aktiv|aktiviert|actif|activo';
+const closedWords =
+  'suspended|disabled|locked|blocked|inactive|deactivated|archived|deleted|expired|closed|gesperrt|deaktiviert|inaktiv|suspendu|desactive|inactif|suspendido|inactivo';
+const open = new RegExp(`^(?:is|account|user)?(?:${openWords})$`);
+const closed = new RegExp(`^(?:is|account|user)?(?:${closedWords}|blockcredential|nsaccountlock|tobedeleted|deprovisioned)$`);
+const status = /^(?:account|user)?(?:status|statut)$/;
+/** Active Directory's column of flags, and its flag ACCOUNTDISABLE. */
+const flagsHeading = 'useraccountcontrol';
+const disabledFlag = 2;
+
+export function isStatusHeading(heading: string): boolean {
+  const word = wordOf(heading);
+  return word === flagsHeading || [open, closed, status].some((pattern) => pattern.test(word));
+}
+
+/** Returns the status of a row: locked if any column says so. A value that is not understood gets a note. */
+export function rowStatus(headings: readonly string[], cells: readonly string[], who: string, notes: string[]): AccountStatus {
+  const verdicts = headings.map((heading, index) => {
+    const value = cells[index]?.trim() ?? '';
+    if (value === '' || !isStatusHeading(heading)) return false;
+    const verdict = closes(wordOf(heading), wordOf(value));
+    if (verdict === undefined) notes.push(`${who} has "${value}" in column ${heading}, which is not understood and does not lock the account`);
+    return verdict;
+  });
+  return verdicts.includes(true) ? { locked: true } : {};
+}
+
+function closes(heading: string, value: string): boolean | undefined {
+  if (heading === flagsHeading) return /^\d+$/.test(value) ? (Number(value) & disabledFlag) !== 0 : undefined;
+  if (closed.test(value)) return true;
+  if (open.test(value)) return false;
+  if (status.test(heading) || !(yes.test(value) || no.test(value))) return undefined;
+  return yes.test(value) === closed.test(heading);
+}
