@@ -56,6 +56,7 @@ export interface RenderedSource {
   readonly files: readonly OverlayFile[];
   /** The first error, and the number of nodes or users after the first one for which the source could not be rendered either. */
   readonly fault: { readonly error: FarmError; readonly more: number } | undefined;
+  readonly warning?: string | undefined;
 }
 
 /** Returns a function that renders one source after the other. It does not throw what is wrong with a source, but returns it beside the files that are right. */
@@ -130,7 +131,7 @@ function renderSource(source: OverlaySource, scopes: ReturnType<typeof scopesOf>
       fault = fault === undefined ? { error, more: 0 } : { error: fault.error, more: fault.more + 1 };
     }
   }
-  return { files, fault };
+  return { files, fault, warning: file.warning };
 }
 
 /** Returns the scope of a template that is rendered once: that of a node if the tag of its name has that node's name, else the common one. */

@@ -13,6 +13,8 @@ export interface TemplateFile {
   readonly mode: number | undefined;
   readonly owner: Account;
   readonly group: Account;
+  /** Set if the first line is read as a comment although it looks like mistyped settings. */
+  readonly warning?: string | undefined;
 }
 
 /** Reads the `bytes` of a template, which messages call `origin`. Throws `FarmError` `overlay.encoding` and `overlay.header`. */
@@ -64,7 +66,9 @@ function readHeader(text: string, origin: string): Header {
   const isHeader = isMeantAsSettings(comment) || (words.length > 0 && words.every((word) => setting.test(word)));
   const settings = new Map(isHeader ? words.map((word) => settingOf(word, origin)) : []);
   const mode = settings.get('mode');
+  const warning = `${origin}:1: "${comment}" is only a comment and sets nothing: correct it, or begin it with "note:"`;
   return {
+    warning: !isHeader && resemblesSettings(words) ? warning : undefined,
     length: line.length,
     isPlain: settings.has('plain'),
     isCrlf: settings.has('crlf'),
@@ -84,6 +88,12 @@ function isMeantAsSettings(comment: string): boolean {
   const words = comment.replace(/\s*=\s*/g, '=').match(/[^\s,]+/g) ?? [];
   if (words.some((word) => /^mode=/i.test(word) && !modeInWords.test(word))) return true;
   return words.filter((word) => setting.test(word)).length > 1 || words.every((word) => setting.test(word) || likeSetting.test(word));
+}
+
+/** Returns true for a valid `key=value` with at most two other words, such as `owner=munge plian`. */
+function resemblesSettings(words: readonly string[]): boolean {
+  const others = words.filter((word) => !setting.test(word));
+  return others.length <= 2 && words[0]?.endsWith(':') === false && words.some((word) => word.includes('=') && setting.test(word));
 }
 
 /** A mode that is a word, such as `mode=kiosk`, and not the letters of ls(1). */

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { sentence } from '../../src/base/errors.ts';
-import { renderOverlay } from '../../src/overlay/render.ts';
+import { renderOverlay, sourceRenderer } from '../../src/overlay/render.ts';
 import { readOverlaySources } from '../../src/overlay/sources.ts';
 import type { OverlayFile } from '../../src/tree/graft.ts';
 
@@ -104,4 +104,18 @@ it('everything behind a first line with plain is kept byte for byte', () => {
     const file = rendered(Buffer.concat([Buffer.from(`${mark}{{!-- mode=0400 owner=munge plain --}}\n`), bytes]));
     expect(file).toMatchObject({ mode: 0o400, ownerNames: { user: 'munge' }, body: { kind: 'bytes', bytes } });
   }
+});
+
+it.each([
+  ['owner=munge plian', true],
+  ['plian mode=0600', true],
+  ['owner=munge plain', false],
+  ['owner=Ms Brook, room 12', false],
+  ['note: owner=munge', false],
+  ['a plain file', false],
+])('warns of the first line %s: %s', (line, warns) => {
+  const body = { kind: 'template', bytes: Buffer.from(`{{!-- ${line} --}}\n`) } as const;
+  const { files, warning } = sourceRenderer({ farm: {}, nodes: [] })({ path: 'key.hbs', origin: '/o/key.hbs', mode: 0o644, size: 0, body });
+  expect(files).toHaveLength(1);
+  expect(warning).toEqual(warns ? expect.stringContaining(`/o/key.hbs:1: "${line}" is only a comment`) : undefined);
 });

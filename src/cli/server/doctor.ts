@@ -38,6 +38,7 @@ export function doctorCommand(): Command {
       const findings = [
         programFinding(),
         ...diagnose(farm, { ...facts, damagedImages: damaged }),
+        ...trial.warnings.map((says) => ({ check: 'templates', state: 'warn' as const, says, remedy: 'edit the first line: farm overlay edit FILE' })),
         ...ofNodes,
         ...homes,
         ...queue,

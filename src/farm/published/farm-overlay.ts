@@ -25,6 +25,8 @@ export interface FarmOverlay {
   readonly files: readonly OverlayFile[];
   readonly map: MapInForce;
   readonly faults: readonly (OverlayFault & { readonly cause: Pick<FarmError, 'code' | 'message'> })[];
+  /** Messages about templates that are valid, but probably not as intended. */
+  readonly warnings: readonly string[];
   /** The files without a fault, by their origin. The next rendering takes them in place of versions that cannot be used. */
   readonly good: ReadonlyMap<string, OverlaySource>;
 }
@@ -67,16 +69,18 @@ export function renderFarmOverlay(options: FarmOverlayOptions): FarmOverlay {
   const render = sourceRenderer(templateValues(farm, key, map.text, hostKey));
   const files = new Map<string, OverlayFile>();
   const good = new Map<string, OverlaySource>();
+  const warnings: string[] = [];
   for (const source of sources) {
-    const { files: made, fault, kept, used } = usable(source, before.get(source.origin), render);
+    const { files: made, fault, kept, used, warning } = usable(source, before.get(source.origin), render);
     if (fault !== undefined) blame(source.origin, fault.error, kept, fault.more);
+    if (warning !== undefined) warnings.push(warning);
     const clash = addFiles(files, made);
     if (clash !== undefined) blame(source.origin, clash, rest);
     else if (used !== undefined) good.set(source.origin, used);
   }
   const sorted = sortedFiles(files);
   for (const fault of ownerFaults(farm, sorted)) if (!faults.has(fault.file)) faults.set(fault.file, fault);
-  return { files: sorted, map, faults: [...faults.values()].sort((a, b) => (a.file < b.file ? -1 : 1)), good };
+  return { files: sorted, map, warnings, faults: [...faults.values()].sort((a, b) => (a.file < b.file ? -1 : 1)), good };
 }
 
 /** Returns a fault for each file whose owner an image does not know at present: nodes of that image do not get it. */

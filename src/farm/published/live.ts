@@ -108,10 +108,11 @@ export class LiveFarm {
   }
 
   /** Logs the doubts and new faults of a reading, and returns the farm to publish. */
-  private take({ farm, accountWarnings, files, map, faults, good, packed }: FarmReading): Published {
+  private take({ farm, accountWarnings, warnings, files, map, faults, good, packed }: FarmReading): Published {
     const { programFiles, log } = this.options;
     for (const warning of accountWarnings) log('warn', 'users.doubtful', { warning });
     for (const { says, remedy } of doubtsOf(farm)) log('warn', 'config.doubtful', { warning: says, hint: remedy });
+    for (const warning of warnings) log('warn', 'overlay.warning', { warning });
     for (const { line, message } of map.warnings) log('warn', 'map.doubtful', { file: map.file, line, message });
     // The farm is read again with every machine that is added: each fault is logged once.
     const known = new Set(this.overlayFaults.map(({ cause }) => cause.message));
