@@ -8,6 +8,7 @@ export const top = fileURLToPath(new URL('..', import.meta.url));
 
 /** Packages that build images and boot virtual machines. */
 export const bootPackages = [
+  'acl',
   'qemu-system-x86',
   'ipxe-qemu',
   'seabios',
@@ -66,6 +67,7 @@ export const interopPackages = [
   'skopeo',
   'umoci',
   'docker-registry',
+  'acl',
   'attr',
   'iproute2',
   'kmod',

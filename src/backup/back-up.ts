@@ -17,7 +17,7 @@ import { type DiskSurvey, disksFile, isSameDirectory, noteDisks, surveyDisks } f
 import { type Frozen, freeze, thaw } from './frozen-paths.ts';
 import { noteBackup, usedPlaces } from './last-backup.ts';
 import { isWithin, type Link, linksOf, targetsBelow } from './linked-parts.ts';
-import { filesOfTag, filesTag, incompleteTag, momentTag, openOrMake, snapshots, type Snapshot } from './repository.ts';
+import { filesOfTag, filesTag, incompleteTag, momentTag, openOrMake, type Snapshot, snapshots } from './repository.ts';
 import { type Repository, restic, someUnread } from './restic.ts';
 import { objectsBelow, readSeen, stayed, writeSeen } from './seen-files.ts';
 

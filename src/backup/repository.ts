@@ -127,5 +127,9 @@ export function filesOfTag(snapshot: string): string {
 export function backupsIn(all: readonly Snapshot[]): readonly Backup[] {
   return all
     .filter(({ tags }) => tags.includes(momentTag))
-    .map((snapshot) => ({ ...snapshot, isComplete: !snapshot.tags.includes(incompleteTag), files: snapshot.tags.find((tag) => tag.startsWith(filesOfPrefix))?.slice(filesOfPrefix.length) }));
+    .map((snapshot) => ({
+      ...snapshot,
+      isComplete: !snapshot.tags.includes(incompleteTag),
+      files: snapshot.tags.find((tag) => tag.startsWith(filesOfPrefix))?.slice(filesOfPrefix.length),
+    }));
 }

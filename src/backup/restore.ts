@@ -4,14 +4,17 @@ import { basename, dirname, join } from 'node:path';
 import type { Clock } from '../base/clock.ts';
 import { FarmError, WireError } from '../base/errors.ts';
 import { fields, readJson, text } from '../base/fields.ts';
-import { run } from '../base/processes.ts';
 import { makeDirectory } from '../base/make-directory.ts';
 import { makeOwnedDirectory } from '../base/owner.ts';
+import { perlProgram } from '../base/perl.ts';
+import { run } from '../base/processes.ts';
+import { xattrCalls } from '../base/xattr-calls.ts';
 import { configFile, heldDirectory, privateDirectory, stateDirectory } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
 import { isHeld } from '../farm/roots/held-moment.ts';
 import { installReplacement, removePrivate, replacementDirectory, wipePath } from '../farm/roots/private-directories.ts';
 import { byServerOrHere } from '../farm/roots/server-lock.ts';
+import removeDefaultAcl from '../helpers/remove-default-acl.pl' with { type: 'text' };
 import type { OnProgress } from '../image/progress.ts';
 import { skipNumbers } from '../tree/private/skip-numbers.ts';
 import { isOfFiles } from './back-up.ts';
@@ -154,6 +157,8 @@ async function unpack(
   paths: readonly string[] = [],
 ): Promise<readonly string[]> {
   onProgress(step);
+  // Otherwise files without an ACL would come back with that of the directory above the stage.
+  await run('perl', ['-e', perlProgram(removeDefaultAcl), '--', xattrCalls.remove, stage]);
   const included = paths.flatMap((path) => ['--include', `/${path.replace(/^\//, '').replace(/[\\*?[]/g, '\\$&')}`]);
   const full = new FarmError('restore.full', `there is no room left on the disk of ${to}; nothing has changed`, 'make room there, and run it again');
   const { text: help } = await restic(repository, ['restore', '--help'], { signal });

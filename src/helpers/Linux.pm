@@ -25,6 +25,14 @@ sub SYS_umount2() { (166, 52, 39, -1)[ARCH] }
 sub SYS_unshare() { (272, 310, 97, -1)[ARCH] }
 sub SYS_wait4() { (61, 114, 260, -1)[ARCH] }
 
+# xattr(7), access(2), setfsuid(2)
+sub SYS_faccessat2() { 439 }
+sub SYS_setfsgid() { (123, 216, 152, -1)[ARCH] }
+sub SYS_setfsuid() { (122, 215, 151, -1)[ARCH] }
+sub AT_EACCESS() { 0x200 }
+sub AT_EMPTY_PATH() { 0x1000 }
+sub XATTR_SIZE_MAX() { 65536 }
+
 # errno(3)
 sub ENOENT() { 2 }
 sub ESRCH() { 3 }
@@ -32,6 +40,9 @@ sub EINTR() { 4 }
 sub EBADF() { 9 }
 sub EAGAIN() { 11 }
 sub EACCES() { 13 }
+sub EROFS() { 30 }
+sub ENODATA() { 61 }
+sub EOPNOTSUPP() { 95 }
 sub EAFNOSUPPORT() { 97 }
 sub ENETDOWN() { 100 }
 sub ENOBUFS() { 105 }

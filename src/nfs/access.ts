@@ -2,15 +2,9 @@
 // Also maps callers to users by the rules of an export (squashing, exports(5)).
 import type { Credential } from '../rpc/message.ts';
 import { lastPrivilegedPort } from '../rpc/program.ts';
-import type { AttributeChange, Attributes, Kind } from '../tree/tree.ts';
+import type { AclUser, AttributeChange, Attributes, Kind } from '../tree/tree.ts';
 
-export interface User {
-  readonly uid: number;
-  readonly gid: number;
-  readonly gids: readonly number[];
-  /** The caller counts as every user and every group but root's: see `agentGroup`. */
-  readonly isAnyone?: true;
-}
+export type User = AclUser;
 
 /** The options of an export, as in exports(5). */
 export interface Access {
@@ -41,7 +35,7 @@ const setGid = 0o2000;
 const sticky = 0o1000;
 const groupExecute = 0o010;
 
-const rights = { read: 4, write: 2, execute: 1 } as const;
+const rights = { read: 4, write: 2, execute: 1, changeNames: 3 } as const;
 
 /** The bits of ACCESS (RFC 1813 3.3.4). */
 export const accessBits = { read: 1, lookup: 2, modify: 4, extend: 8, delete: 16, execute: 32 } as const;
@@ -68,11 +62,18 @@ function isUser(user: User, uid: number): boolean {
   return user.uid === uid || (user.isAnyone === true && uid !== 0);
 }
 
-/** Returns true if the object's mode gives the user this right. Root has all rights, except to execute a file that nobody may execute. */
+/** Returns true if the object's mode or ACL gives the user this right. Root has all rights, except to execute a file that nobody may execute. */
 export function permits(object: Attributes, user: User, right: keyof typeof rights): boolean {
   if (user.uid === 0 || (user.isAnyone && object.uid !== 0)) return right !== 'execute' || object.kind === 'directory' || (object.mode & 0o111) !== 0;
+  const wanted = rights[right];
+  const [group, others] = [(object.mode >> 3) & 0o7, object.mode & 0o7];
+  // With an ACL the group bits are its mask: no entry grants more, and Linux ignores an ACL whose mask is empty.
+  if (user.uid !== object.uid && group !== 0 && ((group | others) & wanted) === wanted) {
+    const byAcl = object.acl?.permits(user, wanted);
+    if (byAcl !== undefined) return byAcl;
+  }
   const shift = user.uid === object.uid ? 6 : isMember(user, object.gid) ? 3 : 0;
-  return ((object.mode >> shift) & rights[right]) !== 0;
+  return ((object.mode >> shift) & wanted) === wanted;
 }
 
 /**
@@ -90,7 +91,7 @@ export function mayWrite(file: Attributes, user: User): boolean {
 
 /** Returns true if the user may add names to the directory and remove names from it. */
 export function mayChangeNames(directory: Attributes, user: User): boolean {
-  return permits(directory, user, 'write') && permits(directory, user, 'execute');
+  return permits(directory, user, 'changeNames');
 }
 
 /** Returns true if the user may remove the name of `object` from `directory`. In a sticky directory, only the owner of one of the two may. */
@@ -102,12 +103,13 @@ export function mayRemove(directory: Attributes, object: Attributes, user: User)
 /** Returns the granted ones of the `asked` ACCESS bits. A read-only export does not stop writes to devices, FIFOs and sockets: these are on the client. */
 export function grantedAccess(object: Attributes, user: User, asked: number, readOnly: boolean): number {
   const read = permits(object, user, 'read');
-  const write = permits(object, user, 'write') && !(readOnly && ['file', 'directory', 'symlink'].includes(object.kind));
+  const write =
+    permits(object, user, object.kind === 'directory' ? 'changeNames' : 'write') && !(readOnly && ['file', 'directory', 'symlink'].includes(object.kind));
   const execute = permits(object, user, 'execute');
   let granted = read ? accessBits.read : 0;
   if (object.kind === 'directory') {
     if (execute) granted |= accessBits.lookup;
-    if (write && execute) granted |= accessBits.modify | accessBits.extend | accessBits.delete;
+    if (write) granted |= accessBits.modify | accessBits.extend | accessBits.delete;
   } else {
     if (write) granted |= accessBits.modify | accessBits.extend;
     if (execute) granted |= accessBits.execute;

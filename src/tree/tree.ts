@@ -39,6 +39,24 @@ export interface Attributes {
   readonly atime: Timestamp;
   readonly mtime: Timestamp;
   readonly ctime: Timestamp;
+  /** Absent in trees without ACLs. */
+  readonly acl?: ObjectAcl | undefined;
+}
+
+export interface AclUser {
+  readonly uid: number;
+  readonly gid: number;
+  readonly gids: readonly number[];
+  /** The caller counts as every user and every group but root's: see `agentGroup` in nfs/access.ts. */
+  readonly isAnyone?: true;
+}
+
+/** The POSIX ACL that an object may have, read on demand. Both calls throw `TreeError` if it cannot be read. */
+export interface ObjectAcl {
+  /** Returns whether a user other than the owner has all `rights` (rwx, 0 to 7); undefined if there is no ACL. */
+  permits(user: AclUser, rights: number): boolean | undefined;
+  /** Returns the permission bits that the default ACL of a file's directory withholds from new files. */
+  withheld(): number;
 }
 
 /** Attributes to set, for SETATTR and new objects. An absent attribute stays as it is. */

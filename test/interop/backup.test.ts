@@ -287,7 +287,10 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
     for (const path of [ann, join(ann, 'work'), sparse]) chownSync(path, 1500, 1501);
     const facts = (): unknown =>
       [ann, join(ann, 'work'), sparse].map((path) => statSync(path, { bigint: true })).map(({ uid, gid, mode, mtimeNs }) => [uid, gid, mode, mtimeNs]);
-    const before = facts();
+    execFileSync('setfacl', ['-m', 'u:1600:r', sparse]);
+    execFileSync('setfacl', ['-m', 'g:1700:rx,d:g:1700:rwx', ann, join(big, 'home')]);
+    const acls = (cwd = join(big, 'home')): string => execFileSync('getfacl', ['-n', '.', 'ann', 'ann/work', 'ann/work/disk'], { cwd, encoding: 'utf8' });
+    const [before, aclsBefore] = [facts(), acls()];
     expect(farm(directory, 'backup', '--to', place)).toContain(`farm.yaml is stored as a symlink: ${big}/farm.yaml is not in the backup`);
 
     const again = farmIn('unlinked');
@@ -298,6 +301,8 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
     rmSync(ann, { recursive: true });
     farm(directory, 'restore', '/home/ann/work', '--from', place);
     expect(facts()).toEqual(before);
+    expect([acls(), acls(join(again, 'shared', 'home'))]).toEqual([aclsBefore, aclsBefore]);
+    expect(statSync(join(again, 'shared', 'home', 'ann', 'work', 'same')).nlink).toBe(2);
     expect(statSync(sparse)).toMatchObject({ size: 50_000_000, nlink: 2 });
     expect(statSync(sparse).blocks * 512).toBeLessThan(10_000_000);
 
@@ -324,22 +329,58 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
     expect(backupFindings(directory, Date.now())).toMatchObject([{ state: 'ok' }]);
   });
 
-  it('leaves a node its files if the disk fills up during a restore', async () => {
+  it('stores a bind mount without the backups in it, and fails while it is not mounted', () => {
+    const [directory, disk] = [farmIn('bound'), join(top, 'bound-disk')];
+    const [home, place] = [join(directory, 'shared', 'home'), join(disk, 'backups')];
+    makeFarm(directory);
+    // A server makes homes in an empty mount point too.
+    for (const path of [join(home, 'new'), join(disk, 'ann')]) mkdirSync(path, { recursive: true });
+    execFileSync('mount', ['--bind', disk, home]);
+    try {
+      farm(directory, 'backup', '--to', place);
+    } finally {
+      execFileSync('umount', [home]);
+    }
+    expect(refusal(directory, 'backup', '--to', place)).toMatch(/shared\/home: not mounted.*\n.*--forget-disks\nstatus 2/);
+    const [first, second] = JSON.parse(farm(directory, 'backup', 'list', '--json', '--to', place));
+    expect([first.incomplete, second.incomplete]).toEqual([undefined, true]);
+    farm(directory, 'restore', '/home', '--from', place, '--at', first.id, '--to', join(top, 'unbound'));
+    expect(readdirSync(join(top, 'unbound'))).toEqual(['ann']);
+  });
+
+  it('marks a backup as incomplete that could not read an overlay', () => {
+    const [directory, place] = [farmIn('unreadable'), join(top, 'of-unreadable')];
+    makeFarm(directory);
+    mkdirSync(join(directory, 'overlays'));
+    writeFileSync(join(directory, 'overlays', 'secret'), 'text', { mode: 0 });
+    const args = ['--bounding-set=-dac_override,-dac_read_search', '--inh-caps=-all', process.execPath, command, '-C', directory, 'backup', '--to', place];
+    const { status, stdout } = spawnSync('setpriv', args, { encoding: 'utf8', timeout: commandTime });
+    expect(status).toBe(2);
+    expect(farm(directory, 'backup', 'list', '--to', place)).toMatch(new RegExp(`^${/backup (\w{8})/.exec(stdout)?.[1]} .* incomplete$`, 'm'));
+  });
+
+  it('leaves a node its files if the disk fills up during a restore, or the restore is killed', async () => {
     const [directory, place] = [farmIn('new'), join(top, 'of-full')];
     const trees = join(directory, 'state', 'private');
     await order('write', '/etc/large', 'x'.repeat(20_000));
     await endServer();
-    farm(directory, 'backup', '--to', place);
     renameSync(trees, join(top, 'trees'));
     mkdirSync(trees);
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=16m', 'trees', trees]);
     try {
       execFileSync('cp', ['-a', join(top, 'trees', 'n1'), trees]);
+      farm(directory, 'backup', '--to', place);
       spawnSync('cp', ['/dev/zero', join(trees, '.filler')]);
       const restore = ['restore', '--node', 'n1', '--from', place, '--force'];
       expect(refusal(directory, ...restore)).toMatch(/no room left on the disk of .*n1; nothing has changed/);
       execFileSync('diff', ['-r', join(top, 'trees', 'n1'), join(trees, 'n1')]);
       rmSync(join(trees, '.filler'));
+      // sync(1) runs when everything is unpacked; this one kills the restore.
+      mkdirSync(join(top, 'killing'));
+      writeFileSync(join(top, 'killing', 'sync'), '#!/bin/sh\nkill -KILL "$PPID"\n', { mode: 0o755 });
+      const env = { ...process.env, PATH: `${join(top, 'killing')}:${process.env['PATH']}` };
+      expect(spawnSync('ip', inServer(directory, ...restore), { env, timeout: commandTime }).signal).toBe('SIGKILL');
+      execFileSync('diff', ['-r', join(top, 'trees', 'n1'), join(trees, 'n1')]);
       farm(directory, ...restore);
       expect(readdirSync(trees)).toEqual(['n1']);
     } finally {

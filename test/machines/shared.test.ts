@@ -1,6 +1,7 @@
 // Shared paths and their locks, for real: two diskless machines, one with its root mounted and one with its root in memory, and what Linux' own NFS
 // client and nfs-utils' rpc.statd make of our servers.
-import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { chmodSync, chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -115,6 +116,23 @@ describe('a job on the other node', () => {
       ...['65534:regular file', '65534:socket', 'a', 'b', home],
       "touch: cannot touch '../x': Permission denied",
     ]);
+  });
+
+  it('is bound by the ACLs of a shared path, like a program at home and one that uses /mfs', async () => {
+    const cwd = join(directory, 'shared', 'srv', 'data', 'team');
+    mkdirSync(cwd);
+    for (const name of ['granted', 'denied']) writeFileSync(join(cwd, name), `${name}\n`);
+    for (const name of ['.', 'granted', 'denied']) chownSync(join(cwd, name), 1600, 1600);
+    execFileSync('setfacl', ['-m', 'u:1500:r,o::-', 'granted', '-m', 'u:1500:-', 'denied', '-m', 'u:1500:rwx,d:u:1600:rx,d:o::-', '.'], { cwd });
+    for (const [name, start, root] of [
+      ['home', '', ''],
+      ['job', 'runon n2', ''],
+      ['mfs', '', '/mfs/2'],
+    ]) {
+      const make = `umask 022; mkdir ${name}; cd ${name}; : > plain; set -C; : > exclusive; stat -c %a . plain exclusive`;
+      const line = `setpriv --reuid=1500 --regid=1500 --clear-groups ${start} sh -c 'cd ${root}/srv/data/team; cat granted denied 2>&1; ${make}'`;
+      expect(await onConsole(lab, 'n1', `(cd /; ${line}) 2>&1 < /dev/null; true`, 120), name).toBe('granted\ncat: denied: Permission denied\n750\n640\n640');
+    }
   });
 });
 

@@ -15,6 +15,7 @@ import { type Name, type Tree, TreeError } from '../../tree/tree.ts';
 import { mfsJoined, mountsMax, ownerNumber, ownerOf, topMount } from './owners.ts';
 import { parseSharedPaths, sharedPathsFile } from './shared-paths.ts';
 import { parseMounts, type ShownMount, shownMounts } from './shown-mounts.ts';
+import { usableAcls } from './usable-acls.ts';
 
 export interface LocalFilesOptions {
   /** openMosix id of this node. */
@@ -147,7 +148,8 @@ export class LocalExports implements NfsExports {
       try {
         const mounted = (directory: Identity, name: Name) => this.joint(area, directory, name) !== undefined;
         const unprivileged = process.geteuid?.() !== 0; // only in tests, which then serve the user's own files
-        area.disk = openDiskTree({ directory: at, state: join(state, String(area.mount)), clock, log, unborn, mounted, unprivileged });
+        const acls = usableAcls(area.shown, log);
+        area.disk = openDiskTree({ directory: at, state: join(state, String(area.mount)), clock, log, unborn, mounted, unprivileged, acls });
         area.tree = area.disk;
       } catch (error) {
         if (!(error instanceof FarmError)) throw error;

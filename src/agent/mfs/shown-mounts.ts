@@ -1,5 +1,6 @@
 // Selects the mounts of this node that other nodes see through /mfs, from the text of proc_pid_mountinfo(5).
 import { type Access, openAccess } from '../../nfs/access.ts';
+import type { AclSource } from '../../tree/disk/disk-acls.ts';
 import type { SharedPaths } from './shared-paths.ts';
 
 /** A line of proc_pid_mountinfo(5). */
@@ -31,6 +32,7 @@ export interface ShownMount {
   readonly hasOneKindOfLock: boolean;
   /** For a shared path: whom its server takes this node's users for. Other nodes' callers have to be the same there. */
   readonly access: Access;
+  readonly acls: AclSource | 'none';
   /** Changes when something else is mounted there. */
   readonly stamp: string;
 }
@@ -98,15 +100,24 @@ export function shownMounts(mounts: readonly Mount[], top: string, shared: Share
   const rulesOf = ({ source }: Mount) => [...shared].find(([path]) => source === path || isBelow(source, path))?.[1];
   const isFarms = (mount: Mount): boolean => rulesOf(mount) !== undefined || (server !== undefined && addressOf(mount) === server);
   const isForFiles = (mount: Mount): boolean => local.includes(mount.type) || (mount.type === 'nfs' && isFarms(mount));
+  // A node's private root has no ACLs.
+  const aclsOf = ({ type, device }: Mount): ShownMount['acls'] => (type !== 'nfs' ? 'local' : device === root?.device ? 'none' : 'remote');
   const holder = seen
     .filter(({ at }) => at === top || isBelow(top, at))
     .reduce<Mount | undefined>((best, next) => (best === undefined || next.at.length > best.at.length ? next : best), undefined);
   if (holder === undefined) return [];
-  const shown: ShownMount[] = [{ at: top, parent: undefined, content: 'files', access: openAccess, ...traitsOf(holder) }];
+  const shown: ShownMount[] = [{ at: top, parent: undefined, content: 'files', access: openAccess, acls: aclsOf(holder), ...traitsOf(holder) }];
   for (const mount of seen.filter(({ at }) => isBelow(at, top)).sort((a, b) => (a.at < b.at ? -1 : 1))) {
     const parent = shown.reduce((best, { at }, index) => (isBelow(mount.at, at) && at.length >= (shown[best]?.at.length ?? 0) ? index : best), 0);
     if (shown[parent]?.content !== 'files') continue;
-    shown.push({ at: mount.at, parent, content: isForFiles(mount) ? 'files' : 'nothing', access: rulesOf(mount) ?? openAccess, ...traitsOf(mount) });
+    shown.push({
+      at: mount.at,
+      parent,
+      content: isForFiles(mount) ? 'files' : 'nothing',
+      access: rulesOf(mount) ?? openAccess,
+      acls: aclsOf(mount),
+      ...traitsOf(mount),
+    });
   }
   return shown;
 }

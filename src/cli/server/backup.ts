@@ -95,5 +95,8 @@ async function showList(directory: string, { to, json }: { to?: string; json?: b
       ),
     );
   else if (backups.length === 0) console.log('There is no backup yet.');
-  else process.stdout.write(table([['ID', 'TIME (UTC)'], ...backups.map(({ id, time, isComplete }) => [id.slice(0, 8), `${timeText(time)}${isComplete ? '' : '  incomplete'}`])]));
+  else
+    process.stdout.write(
+      table([['ID', 'TIME (UTC)'], ...backups.map(({ id, time, isComplete }) => [id.slice(0, 8), `${timeText(time)}${isComplete ? '' : '  incomplete'}`])]),
+    );
 }

@@ -1,5 +1,5 @@
 // The moment of a farm's state that a backup reads. Its journals get further names that tell how long they were; private trees leave their files as they are.
-import { chownSync, constants, copyFileSync, type Stats, linkSync, lstatSync, readdirSync, rmSync } from 'node:fs';
+import { chownSync, constants, copyFileSync, linkSync, lstatSync, readdirSync, rmSync, type Stats } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
 import { makeOwnedDirectory } from '../../base/owner.ts';

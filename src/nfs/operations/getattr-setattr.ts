@@ -1,7 +1,7 @@
 // GETATTR, SETATTR and ACCESS: read, change and check attributes. RFC 1813 3.3.1, 3.3.2, 3.3.4.
 import { isSameTime } from '../../tree/timestamp.ts';
 import type { AttributeChange, Attributes } from '../../tree/tree.ts';
-import { grantedAccess, mayWrite, ruleChange } from '../access.ts';
+import { agentGroup, grantedAccess, mayWrite, ruleChange } from '../access.ts';
 import { asFile, inspect, modify, type OpenObject, openObject, type Request, refuseUnless, statusFor } from '../request.ts';
 import { Refusal } from '../status.ts';
 import type { AccessArguments, FileHandle, SetattrArguments } from './arguments.ts';
@@ -21,12 +21,26 @@ export function setattr(request: Request, { object: handle, change, guard }: Set
     handle,
     (object) => {
       if (guard !== undefined && !isSameTime(guard, object.attributes.ctime)) throw new Refusal('NOT_SYNC');
-      applyChange(request, object, object.attributes, change);
+      applyChange(request, object, object.attributes, withinDefaultAcl(request, object.attributes, change));
       return {};
     },
     undefined,
     ({ tree, id, attributes, user }) => (keepsBytes(change, attributes) && mayWrite(attributes, user) ? tree.ready?.(id) : undefined),
   );
+}
+
+/**
+ * Applies the directory's default ACL to the mode that follows an EXCLUSIVE create, which carries none (RFC 1813 3.3.8).
+ * Such a file is empty, private, and has the verifier as its times. A client sends mode and times together, which
+ * chmod(2) never does; an agent that passes the call on for a job sends the mode first.
+ */
+function withinDefaultAcl({ caller: { credential } }: Request, file: Attributes, change: AttributeChange): AttributeChange {
+  const { kind, size, mode, atime, mtime, acl } = file;
+  if (acl === undefined || change.mode === undefined || (change.mode & ~mode) === 0) return change;
+  const isUnfinished = kind === 'file' && size === 0 && (mode & ~0o600) === 0 && atime.nanoseconds === 0 && mtime.nanoseconds === 0;
+  const isAgent = credential.flavor !== 'none' && credential.gids.includes(agentGroup);
+  const finishes = change.mtime !== undefined || (isAgent && atime.seconds !== mtime.seconds);
+  return isUnfinished && finishes ? { ...change, mode: change.mode & ~acl.withheld() } : change;
 }
 
 /** Returns true for another size with which some bytes of the file stay. */

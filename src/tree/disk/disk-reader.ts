@@ -7,8 +7,9 @@ import { run } from '../../base/processes.ts';
 import { ioError, readFully } from '../open-files.ts';
 import type { DiskSpace } from '../private/quota.ts';
 import type { TagIndex } from '../tags/tag-index.ts';
-import { type Attributes, type DirectoryEntry, type Name, nameMax, type ObjectId, type Space, TreeError } from '../tree.ts';
+import { type Attributes, type DirectoryEntry, type Name, nameMax, type ObjectAcl, type ObjectId, type Space, TreeError } from '../tree.ts';
 import { at, type Descriptors, holding, look, openLatest, pathOnly, reopen, stale } from './descriptors.ts';
+import type { DiskAcls } from './disk-acls.ts';
 import { indexAfter, Listings } from './listing.ts';
 import { type LocatedObject, Locator } from './locator.ts';
 import { rootId } from './numbered-objects.ts';
@@ -30,11 +31,12 @@ const entriesAtOnce = 64;
 /** Id in a listing for a mount point, and for an object that was removed before it got a number. No object has this number. */
 const noId: ObjectId = 3;
 
-/** The bounds of what clients may write. */
+/** The bounds of what clients may do. */
 export interface DiskLimits {
   /** Free space of the file system, of which clients must leave a reserve. */
   readonly freeSpace?: DiskSpace | undefined;
   readonly quotas?: OwnerQuotas | undefined;
+  readonly acls?: DiskAcls | undefined;
 }
 
 /** The calls of `Tree` that only read. */
@@ -133,7 +135,30 @@ export class DiskReader {
   attributes(id: ObjectId): Attributes {
     return this.operation(() => {
       const object = this.numbers.get(id);
-      return attributesFrom(id, this.statOf(object), object.times);
+      const stat = this.statOf(object);
+      return attributesFrom(id, stat, object.times, this.aclOf(id, stat));
+    });
+  }
+
+  private aclOf(id: ObjectId, stat: BigIntStats): ObjectAcl | undefined {
+    const { acls } = this.limits;
+    if (acls === undefined || stat.isSymbolicLink()) return undefined;
+    return {
+      permits: (user, rights) => acls.permits(stat, (act) => this.withDescriptor(id, act), user, rights),
+      withheld: () => this.operation(() => acls.withheld(this.find(this.numbers.get(id)).directory)),
+    };
+  }
+
+  /** Runs one call of the tree with a descriptor (O_PATH) of an object. */
+  protected withDescriptor<Result>(id: ObjectId, act: (fd: number, object: KnownObject) => Result): Result {
+    return this.operation(() => {
+      const object = this.numbers.get(id);
+      if (object.kind === 'directory') return act(this.reach.directory(id), object);
+      const { directory, place } = this.find(object);
+      return holding(directory, place.name, (fd, stat) => {
+        if (!this.reach.is(object, stat)) throw stale(`object ${id} was replaced a moment ago`);
+        return act(fd, object);
+      });
     });
   }
 
@@ -294,6 +319,7 @@ export class DiskReader {
     await this.numbers.close();
     for (const descriptors of this.descriptors) descriptors.close();
     this.young.close();
+    this.limits.acls?.close();
     closeSync(this.rootFd);
   }
 }

@@ -52,7 +52,7 @@ export class DiskTree extends DiskReader implements Tree {
       checkName(name);
       this.limits.freeSpace?.take(objectBytes);
       if (change.uid !== undefined) this.limits.quotas?.check(change.uid, leastBytes);
-      const made = this.changeNames(directory, fd, { added: name }, () => make(fd, name, object, change, this.clock.now()));
+      const made = this.changeNames(directory, fd, { added: name }, () => make(fd, name, object, change, this.clock.now(), this.limits.acls));
       try {
         this.limits.quotas?.add(made.stat, 1);
         const known = this.identify(directory, fd, name, made.stat);
@@ -68,18 +68,7 @@ export class DiskTree extends DiskReader implements Tree {
   }
 
   change(id: ObjectId, change: AttributeChange): void {
-    this.operation(() => {
-      const object = this.numbers.get(id);
-      if (object.kind === 'directory') {
-        this.changeHeld(object, this.reach.directory(id), change);
-      } else {
-        const { directory, place } = this.find(object);
-        holding(directory, place.name, (fd, stat) => {
-          if (!this.reach.is(object, stat)) throw stale(`object ${id} was replaced a moment ago`);
-          this.changeHeld(object, fd, change);
-        });
-      }
-    });
+    this.withDescriptor(id, (fd, object) => this.changeHeld(object, fd, change));
   }
 
   private changeHeld(object: KnownObject, fd: number, change: AttributeChange): void {

@@ -21,6 +21,7 @@ import { createServer } from 'node:net';
 import process from 'node:process';
 import { type AttributeChange, type Device, type Name, type NewObject, TreeError, type TreeErrorCode } from '../tree.ts';
 import { at, hold, look } from './descriptors.ts';
+import type { DiskAcls } from './disk-acls.ts';
 import { diskError, type ExactTimes } from './object.ts';
 import { setTimes } from './times.ts';
 
@@ -32,32 +33,43 @@ interface Made {
 }
 
 /** Creates an object. Throws EXIST if the name is taken. `now` is in milliseconds since the epoch. */
-export function make(directory: number, name: Name, object: NewObject, change: AttributeChange, now: number): Made {
+export function make(directory: number, name: Name, object: NewObject, change: AttributeChange, now: number, acls?: DiskAcls): Made {
+  const permissions = (change.mode ?? 0) & 0o777;
   try {
     if (object.kind === 'file') {
       const { O_CREAT, O_EXCL, O_NOFOLLOW, O_RDWR } = constants;
-      return furnish(directory, name, openSync(at(directory, name), O_CREAT | O_EXCL | O_NOFOLLOW | O_RDWR, 0o600), object, change);
+      return furnish(directory, name, openSync(at(directory, name), O_CREAT | O_EXCL | O_NOFOLLOW | O_RDWR, permissions | 0o600), object, change, acls);
     }
     if (object.kind === 'directory') {
-      mkdirSync(at(directory, name), 0o700);
-      return furnish(directory, name, holdNew(directory, name, object, now), object, change);
+      mkdirSync(at(directory, name), permissions | 0o700);
+      return furnish(directory, name, holdNew(directory, name, object, now), object, change, acls);
     }
-    return makeBeside(directory, name, object, change, now);
+    return makeBeside(directory, name, object, change, now, acls);
   } catch (error) {
     throw diskError(error);
   }
 }
 
 /** Gives a new object its attributes, or removes it if that fails. */
-function furnish(directory: number, name: Name, fd: number, object: NewObject, change: AttributeChange): Made {
+function furnish(directory: number, name: Name, fd: number, object: NewObject, change: AttributeChange, acls: DiskAcls | undefined): Made {
   try {
-    const times = applyChange(fd, object.kind, change, undefined);
+    const times = applyChange(fd, object.kind, withinDefaultAcl(directory, fd, change, acls), undefined);
     return { fd, stat: fstatSync(fd, { bigint: true }), times };
   } catch (error) {
     removeIfSame(directory, name, fd);
     closeSync(fd);
     throw error;
   }
+}
+
+/** Removes from a new object's mode what the default ACL of its directory withholds, which chmod(2) would give back. */
+function withinDefaultAcl(directory: number, fd: number, change: AttributeChange, acls: DiskAcls | undefined): AttributeChange {
+  if (acls === undefined || change.mode === undefined) return change;
+  const stat = fstatSync(fd);
+  // Special files are created with a fixed mode, which tells nothing about the ACL.
+  const dropped = stat.isFile() || stat.isDirectory() ? change.mode & 0o777 & ~stat.mode : undefined;
+  if (dropped === 0 || stat.isSymbolicLink()) return change;
+  return { ...change, mode: change.mode & ~acls.withheld(directory, dropped) };
 }
 
 /** Allowed difference between the clock and an object's time of creation, in milliseconds. The kernel stamps it with an older time. */
@@ -87,13 +99,20 @@ function removeIfSame(directory: number, name: Name, fd: number): void {
  * Creates a symlink, device, FIFO or socket under a temporary name and then gives it its own. fsync(2) does not work on these objects, but so their
  * attributes are on disk when the directory is. Another reason: mknod(1) accepts only names in UTF-8.
  */
-function makeBeside(directory: number, name: Name, object: Exclude<NewObject, { kind: 'file' | 'directory' }>, change: AttributeChange, now: number): Made {
+function makeBeside(
+  directory: number,
+  name: Name,
+  object: Exclude<NewObject, { kind: 'file' | 'directory' }>,
+  change: AttributeChange,
+  now: number,
+  acls: DiskAcls | undefined,
+): Made {
   if (look(directory, name) !== undefined) throw new TreeError('EXIST');
   const beside = `.farm-new-${randomBytes(6).toString('hex')}`;
   if (object.kind === 'symlink') symlinkSync(Buffer.from(object.target, 'latin1'), at(directory, beside));
   else if (object.kind === 'socket') bindSocket(directory, beside);
   else runMknod(directory, beside, object.kind, 'device' in object ? object.device : undefined);
-  const made = furnish(directory, beside, holdNew(directory, beside, object, now), object, change);
+  const made = furnish(directory, beside, holdNew(directory, beside, object, now), object, change, acls);
   try {
     linkSync(at(directory, beside), at(directory, name));
     removeIfSame(directory, beside, made.fd);

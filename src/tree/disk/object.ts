@@ -2,7 +2,7 @@
 import type { BigIntStats } from 'node:fs';
 import { sentence, systemCode } from '../../base/errors.ts';
 import { fromNanoseconds } from '../timestamp.ts';
-import { type Attributes, type Device, type Kind, type Name, nameMax, type ObjectId, TreeError, type TreeErrorCode } from '../tree.ts';
+import { type Attributes, type Device, type Kind, type Name, nameMax, type ObjectAcl, type ObjectId, TreeError, type TreeErrorCode } from '../tree.ts';
 
 /** Inode number and time of creation. Inode numbers are used again, but not with the same time (docs/decisions/disk-tree.md). */
 export type Identity = string;
@@ -53,7 +53,7 @@ export function kindOf(stat: BigIntStats): Kind {
   return kind;
 }
 
-export function attributesFrom(id: ObjectId, stat: BigIntStats, times: ExactTimes | undefined): Attributes {
+export function attributesFrom(id: ObjectId, stat: BigIntStats, times: ExactTimes | undefined, acl?: ObjectAcl): Attributes {
   const kind = kindOf(stat);
   return {
     id,
@@ -68,6 +68,7 @@ export function attributesFrom(id: ObjectId, stat: BigIntStats, times: ExactTime
     atime: fromNanoseconds(exactly(stat.atimeNs, times?.atime)),
     mtime: fromNanoseconds(exactly(stat.mtimeNs, times?.mtime)),
     ctime: fromNanoseconds(stat.ctimeNs),
+    acl,
   };
 }
 

@@ -9,6 +9,7 @@ import type { Log } from '../../base/log.ts';
 import { atOnce, type Steps } from '../../base/steps.ts';
 import { DiskSpace } from '../private/quota.ts';
 import { at } from './descriptors.ts';
+import { type AclSource, DiskAcls } from './disk-acls.ts';
 import { spaceOf } from './disk-reader.ts';
 import { DiskTree } from './disk-tree.ts';
 import { identityOf, type Mounted } from './object.ts';
@@ -30,6 +31,8 @@ interface DiskTreeOptions {
   readonly reserve?: () => number;
   /** The quotas of owners. If absent, nothing is counted. */
   readonly quotas?: OwnerLimits;
+  /** Where POSIX ACLs come from; with `none`, modes alone decide. Default `local`. */
+  readonly acls?: AclSource | 'none';
   /** Serves without the rights of root: all objects belong to the server's own user, and chown(2) fails with PERM. Default false. */
   readonly unprivileged?: boolean;
 }
@@ -94,7 +97,10 @@ export function* openingDiskTree(options: DiskTreeOptions): Steps<DiskTree> {
     });
     const freeSpace = options.reserve && new DiskSpace(() => spaceOf(root), options.clock, options.reserve);
     const quotas = options.quotas && new OwnerQuotas({ directory, limits: options.quotas, clock: options.clock, log });
-    return new DiskTree(root, numbers, options.clock, type === overlayMagic, options.mounted, { freeSpace, quotas });
+    const { acls: source = 'local' } = options;
+    const report = (error: string) => log?.('error', 'tree.acl', { directory, error });
+    const acls = source === 'none' ? undefined : new DiskAcls(source, report);
+    return new DiskTree(root, numbers, options.clock, type === overlayMagic, options.mounted, { freeSpace, quotas, acls });
   } catch (error) {
     closeSync(root);
     throw error;

@@ -1,0 +1,17 @@
+// Decides whether this node can check ACLs for /mfs and jobs. Imported images may lack Perl or have an old kernel.
+import { existsSync } from 'node:fs';
+import { release } from 'node:os';
+import { join } from 'node:path';
+import type { Log } from '../../base/log.ts';
+import type { ShownMount } from './shown-mounts.ts';
+
+/** Returns the source of a mount's ACLs, or `none` with a warning: otherwise users could reach no file of this node. */
+export function usableAcls({ at, acls }: Pick<ShownMount, 'at' | 'acls'>, log: Log | undefined): ShownMount['acls'] {
+  if (acls === 'none') return acls;
+  const hasPerl = (process.env['PATH'] ?? '/usr/bin:/bin').split(':').some((directory) => existsSync(join(directory, 'perl')));
+  const [major = 0, minor = 0] = release().split('.').map(Number);
+  const hasFaccessat2 = major > 5 || (major === 5 && minor >= 8);
+  if (hasPerl && (acls === 'local' || hasFaccessat2)) return acls;
+  log?.('warn', 'mfs.no-acls', { directory: at, needs: hasPerl ? 'Linux 5.8' : 'perl' });
+  return 'none';
+}

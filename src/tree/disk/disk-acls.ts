@@ -1,0 +1,101 @@
+// Finds out what the POSIX ACLs of a disk tree allow, and caches that by ctime. docs/decisions/disk-tree.md
+import { type BigIntStats, fstatSync, readFileSync } from 'node:fs';
+import { constants } from 'node:os';
+import { getSystemErrorName } from 'node:util';
+import { sentence } from '../../base/errors.ts';
+import { type AclUser, TreeError } from '../tree.ts';
+import { AclProcess } from './acl-process.ts';
+import { identityOf } from './object.ts';
+import { aclPermits, decodeAcl, withheldBy } from './posix-acl.ts';
+
+/** `local`: ACLs are read. `remote`: the directory is an NFS mount, whose server applies ACLs without showing them. */
+export type AclSource = 'local' | 'remote';
+
+/** Runs `act` with a descriptor of the object. */
+type WithDescriptor = <Result>(act: (fd: number) => Result) => Result;
+
+/** The cache is emptied at this size. */
+const cacheBytesMax = 4 * 1024 * 1024;
+const cacheEntryBytes = 250;
+/** Two changes within one tick of the kernel's clock get the same ctime, so a younger ctime proves nothing. */
+const settledAfterMs = 20;
+const reportEveryMs = 60_000;
+
+/** All trees of a thread share one process. */
+const aclProcess = new AclProcess();
+
+export class DiskAcls {
+  private readonly source: AclSource;
+  private readonly report: (error: string) => void;
+  private readonly cache = new Map<string, { readonly ctimeNs: bigint; readonly data: string }>();
+  private cacheBytes = 0;
+  private reportedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(source: AclSource, report: (error: string) => void) {
+    this.source = source;
+    this.report = report;
+  }
+
+  /** Implements `ObjectAcl.permits` for the object that had this `stat` a moment ago. */
+  permits(stat: BigIntStats, open: WithDescriptor, user: AclUser, wanted: number): boolean | undefined {
+    if (this.source === 'remote') {
+      const ids = [user.isAnyone ? 0 : user.uid, user.gid, ...user.gids];
+      return (this.cached(stat, open, 'rights', ids).data.readUInt8(0) & wanted) === wanted;
+    }
+    const { data, now } = this.cached(stat, open, 'access', []);
+    const acl = decodeAcl(data);
+    if (acl !== undefined) return aclPermits(acl, Number(now.gid), user, wanted);
+    // If an ACL was removed just now, the group bits of the earlier mode were its mask, and grant nothing.
+    return (Number((stat.mode & ~now.mode) >> 3n) & wanted) === 0 ? undefined : false;
+  }
+
+  /**
+   * Returns the permission bits that a directory's default ACL withholds from a new object. `dropped` are the bits that
+   * the kernel left out when it created the object, because of that ACL or of our umask.
+   */
+  withheld(directory: number, dropped = 0): number {
+    if (this.source === 'remote') return dropped & ~umask();
+    const acl = decodeAcl(this.request('default', directory));
+    return acl === undefined ? 0 : withheldBy(acl);
+  }
+
+  close(): void {
+    aclProcess.stop();
+  }
+
+  private cached(stat: BigIntStats, open: WithDescriptor, kind: 'access' | 'rights', ids: readonly number[]): { data: Buffer; now: BigIntStats } {
+    const key = [identityOf(stat), ...ids].join(' ');
+    const known = this.cache.get(key);
+    if (known?.ctimeNs === stat.ctimeNs) return { data: Buffer.from(known.data, 'latin1'), now: stat };
+    const isSettled = Math.abs(Date.now() - Number(stat.ctimeMs)) > settledAfterMs;
+    const found = open((fd) => ({ data: this.request(kind, fd, ids), now: fstatSync(fd, { bigint: true }) }));
+    if (!isSettled || found.now.ctimeNs !== stat.ctimeNs) return found;
+    if (this.cacheBytes > cacheBytesMax) {
+      this.cache.clear();
+      this.cacheBytes = 0;
+    }
+    this.cacheBytes += cacheEntryBytes + found.data.length;
+    this.cache.set(key, { ctimeNs: stat.ctimeNs, data: found.data.toString('latin1') });
+    return found;
+  }
+
+  private request(...args: Parameters<AclProcess['request']>): Buffer {
+    try {
+      const { errno, data } = aclProcess.request(...args);
+      if (errno === 0) return data;
+      if (errno !== constants.errno.ESTALE) throw new Error(getSystemErrorName(-errno));
+    } catch (error) {
+      if (performance.now() - this.reportedMs > reportEveryMs) {
+        this.reportedMs = performance.now();
+        this.report(sentence(error));
+      }
+      throw new TreeError('IO', 'an ACL cannot be read', error);
+    }
+    throw new TreeError('STALE');
+  }
+}
+
+/** Reads the umask without changing it for a moment, as `process.umask()` does. */
+function umask(): number {
+  return Number.parseInt(/^Umask:\s*(\d+)/m.exec(readFileSync('/proc/self/status', 'latin1'))?.[1] ?? '0', 8);
+}

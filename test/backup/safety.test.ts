@@ -1,0 +1,75 @@
+// Missing disks, a stage that a user has replaced, and the states in which a killed restore leaves a node's tree.
+import { chmodSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { openStage } from '../../src/backup/destination.ts';
+import { noteDisks, surveyDisks } from '../../src/backup/disks.ts';
+import { systemClock } from '../../src/base/clock.ts';
+import { parseFarm } from '../../src/farm/config/config.ts';
+import { privateDirectory } from '../../src/farm/config/directory.ts';
+import { finishWiping, removingPrivate, replacementDirectory, wipePrivate } from '../../src/farm/roots/private-directories.ts';
+
+vi.mock('node:fs', async (original) => {
+  const fs = await original<typeof import('node:fs')>();
+  return { ...fs, mkdtempSync: vi.fn(fs.mkdtempSync) };
+});
+
+let top = '';
+const make = (...parts: string[]): void => void mkdirSync(join(...parts), { recursive: true });
+
+beforeEach(() => {
+  top = mkdtempSync(join(tmpdir(), 'farm safety-'));
+  make(top, 'state', 'backup');
+});
+afterEach(() => rmSync(top, { recursive: true }));
+
+function survey(forget = false): readonly string[] {
+  const farm = parseFarm('name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nprofiles: { default: { shared: [/home] } }\n', top);
+  const found = surveyDisks(farm, [], forget, join(top, 'fstab'));
+  noteDisks(top, found);
+  return found.unmounted;
+}
+
+it('misses a disk of fstab at the first backup', () => {
+  const shared = `${top.replaceAll(' ', '\\040')}/shared`;
+  const lines = [`UUID=1\t${shared}/home/ ext4 nofail`, `#UUID=2 ${shared}/old ext4 rw`, `UUID=3 ${shared}/usb vfat noauto`, 'UUID=4 /elsewhere ext4 rw'];
+  writeFileSync(join(top, 'fstab'), lines.join('\n'));
+  expect(survey()).toEqual([`${top}/shared/home: not mounted, but ${top}/fstab lists it`]);
+});
+
+it('tells a shared path that was emptied from an empty directory in its place', () => {
+  const home = join(top, 'shared', 'home');
+  make(home, 'ann');
+  survey();
+  rmSync(join(home, 'ann'), { recursive: true });
+  expect(survey()).toEqual([]);
+  make(home, 'ann');
+  survey();
+  renameSync(home, join(top, 'away'));
+  make(home);
+  expect([survey(), survey(), survey(true), survey()].map(({ length }) => length)).toEqual([1, 1, 0, 0]);
+});
+
+it('refuses a stage that others can write', () => {
+  const swapped = join(top, 'swapped');
+  make(swapped);
+  chmodSync(swapped, 0o777);
+  vi.mocked(mkdtempSync).mockReturnValueOnce(swapped);
+  expect(() => openStage({ path: top, close: () => {} }, 'stage-')).toThrow(expect.objectContaining({ code: 'restore.unsafe' }));
+  expect(readdirSync(swapped)).toEqual([]);
+});
+
+it.each([
+  ['before the swap', 'old', () => {}],
+  ['between the renames', 'new', () => renameSync(privateDirectory(top, 'pc-1'), privateDirectory(top, '.wiped-pc-1-0a0b0c0d'))],
+  ['while the old tree is deleted', 'new', () => removingPrivate(top, 'pc-1').next()],
+])('a restore that ends %s leaves the %s tree, which can be wiped', async (_, expected, progress) => {
+  make(privateDirectory(top, 'pc-1'), 'content', 'old');
+  make(replacementDirectory(top, 'pc-1'), 'content', 'new');
+  progress();
+  finishWiping(top);
+  expect(readdirSync(join(privateDirectory(top, 'pc-1'), 'content'))).toEqual([expected]);
+  await wipePrivate(top, 'pc-1', systemClock);
+  expect(readdirSync(join(top, 'state', 'private'))).toEqual([]);
+});

@@ -1,0 +1,147 @@
+// POSIX ACLs of a served directory: what NFS allows and creates is compared with what the kernel does. Needs root.
+import { execFileSync } from 'node:child_process';
+import { chmodSync, chownSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { systemClock } from '../../src/base/clock.ts';
+import { accessBits, agentGroup, permits } from '../../src/nfs/access.ts';
+import { statusNumbers } from '../../src/nfs/status.ts';
+import type { AclSource } from '../../src/tree/disk/disk-acls.ts';
+import { openDiskTree } from '../../src/tree/disk/open-disk-tree.ts';
+import { nfsWorld } from '../support/nfs-world.ts';
+
+const ann = { uid: 1001, gid: 2001, gids: [] };
+const users = [ann, { uid: 1002, gid: 2002, gids: [2001, 2003] }, { uid: 1003, gid: 2003, gids: [2002] }, { uid: 1004, gid: 2004, gids: [] }];
+
+function serve(acls: AclSource = 'local') {
+  const top = mkdtempSync(join(tmpdir(), 'farm-acl-'));
+  const directory = join(top, 'tree');
+  mkdirSync(directory);
+  chmodSync(directory, 0o755);
+  const events: string[] = [];
+  const tree = openDiskTree({ directory, state: join(top, 'state'), clock: systemClock, acls, log: (_level, event) => void events.push(event) });
+  const { client, root, faults } = nfsWorld(tree);
+  onTestFinished(async () => {
+    vi.unstubAllEnvs();
+    await tree.close();
+    rmSync(top, { recursive: true });
+    expect(faults).toEqual([]);
+  });
+  const run = (program: string, ...args: string[]): string => execFileSync(program, args, { cwd: directory, encoding: 'utf8' });
+  const handle = async (name: string): Promise<Buffer> => (await client.lookup(root, name)).handle!;
+  return { directory, tree, client, root, events, run, handle };
+}
+
+/** Serves a file of root and Ann's group, and returns a function that gives the status of a READ by Ann. */
+async function serveFile() {
+  const served = serve();
+  writeFileSync(join(served.directory, 'file'), 'text', { mode: 0o640 });
+  chownSync(join(served.directory, 'file'), 0, ann.gid);
+  const file = await served.handle('file');
+  return { ...served, file, read: async () => (await served.client.as(ann).read(file, 0, 4)).status };
+}
+
+/** Prints for each file whether access(2) grants r, w, x and wx. */
+const askKernel = /* perl */ `use POSIX; for my $name (@ARGV) { print map({ POSIX::access($name, $_) ? 1 : 0 } 4, 2, 1, 3), "\\n" }`;
+
+describe.skipIf(process.geteuid?.() !== 0)('POSIX ACLs', () => {
+  it.each(['local', 'remote'] as const)('allow what the kernel allows, for 200 seeded ACLs (%s)', async (source) => {
+    const { directory, client, run, handle } = serve(source);
+    let seed = 35;
+    const below = (limit: number): number => {
+      seed = (seed * 48_271) % 0x7fff_ffff;
+      return seed % limit;
+    };
+    const names = Array.from({ length: 200 }, (_, index) => `${index % 2 === 0 ? 'file' : 'directory'}${index}`);
+    const table = names.map((name) => {
+      if (name.startsWith('file')) writeFileSync(join(directory, name), 'text');
+      else mkdirSync(join(directory, name));
+      const named = ['u:1001', 'u:1002', 'g:2001', 'g:2002', 'g:2003'].filter(() => below(5) < 2);
+      const entries = ['g:', 'o:', ...named, ...(named.length > 0 ? ['m:'] : [])].map((entry) => `${entry}:${below(8)}\n`);
+      return `# file: ${name}\n# owner: ${1000 + below(2)}\n# group: ${2001 + below(3)}\nu::7\n${entries.join('')}\n`;
+    });
+    execFileSync('setfacl', ['--restore=-'], { cwd: directory, input: table.join('') });
+    for (const user of users) {
+      const ids = [`--reuid=${user.uid}`, `--regid=${user.gid}`, `--groups=${[user.gid, ...user.gids]}`];
+      const kernel = run('setpriv', ...ids, 'perl', '-e', askKernel, ...names).split('\n');
+      const nfs = client.as(user);
+      for (const [index, name] of names.entries()) {
+        const [read, write, execute, changeNames] = [...kernel[index]!].map((digit) => digit === '1');
+        const object = await handle(name);
+        const { granted: access = 0 } = await nfs.access(object, 63);
+        const granted = [accessBits.read, accessBits.modify, accessBits.execute | accessBits.lookup].map((bits) => (access & bits) !== 0);
+        const isFile = name.startsWith('file');
+        const calls = isFile
+          ? [nfs.read(object, 0, 1), nfs.write(object, 0, Buffer.from('x'))]
+          : [nfs.readdir(object), nfs.create(object, `of${user.uid}`), nfs.lookup(object, '.')];
+        const done = (await Promise.all(calls)).map(({ status }) => status === 0);
+        const expected = [read, isFile ? write : changeNames, execute];
+        expect({ granted, done }, `user ${user.uid}\n${table[index]}`).toEqual({ granted: expected, done: isFile ? [read || execute, write] : expected });
+      }
+    }
+  });
+
+  it('follow setfacl and chmod while the file is served', async () => {
+    const { client, file, run, read } = await serveFile();
+    await setTimeout(50); // Only the ACL of a file with an older ctime is cached.
+    expect(await read()).toBe(0);
+    run('setfacl', '-m', 'u:1001:-', 'file');
+    expect(await read()).toBe(statusNumbers.ACCES);
+    run('setfacl', '-m', 'u:1001:r,g::-', 'file');
+    expect(await read()).toBe(0);
+    await client.setattr(file, { mode: 0o620 });
+    expect(await read()).toBe(statusNumbers.ACCES);
+    expect(run('getfacl', '-cnE', 'file')).toBe('user::rw-\nuser:1001:r--\ngroup::---\nmask::-w-\nother::---\n\n');
+  });
+
+  it("give an agent what any user has to root's files", async () => {
+    const { tree, run } = await serveFile();
+    run('setfacl', '--set', 'u::6,u:1002:4,g::0,g:0:6,o::0', 'file');
+    const attributes = tree.attributes(tree.lookup(tree.root, 'file'));
+    const agent = { uid: 65_534, gid: 65_534, gids: [agentGroup], isAnyone: true } as const;
+    expect([permits(attributes, agent, 'read'), permits(attributes, agent, 'write')]).toEqual([true, false]);
+  });
+
+  it.each(['u::7,u:1002:7,g::5,m::7,o::0', 'u::7,g:2002:7,g::0,m::4,o::1', 'u::5,g::1,o::0'])('are inherited from the default ACL %s', async (acl) => {
+    const { directory, client, root, run } = serve();
+    run('setfacl', '-d', '--set', acl, '.');
+    const aclOf = (name: string): string => run('getfacl', '-cn', name);
+    for (const mode of [0o666, 0o644, 0o600, 0o777]) {
+      writeFileSync(join(directory, `file${mode}`), '', { mode });
+      mkdirSync(join(directory, `directory${mode}`), mode);
+      await client.create(root, `created${mode}`, { mode });
+      await client.mknod(root, `fifo${mode}`, 7, undefined, { mode });
+      await client.mkdir(root, `made${mode}`, { mode });
+      const exclusive = await client.createExclusive(root, `exclusive${mode}`, Buffer.from('verifier'));
+      await client.setattr(exclusive.handle!, { mode, atime: 'now', mtime: 'now' });
+      const relayed = await client.createExclusive(root, `relayed${mode}`, Buffer.from('verifier'));
+      await client.as({ uid: 0, gid: 0, gids: [agentGroup] }).setattr(relayed.handle!, { mode });
+      for (const name of ['created', 'fifo', 'exclusive', 'relayed']) expect(aclOf(name + mode), name).toBe(aclOf(`file${mode}`));
+      expect(aclOf(`made${mode}`)).toBe(aclOf(`directory${mode}`));
+      await client.setattr(exclusive.handle!, { mode: 0o777 });
+      expect(statSync(join(directory, `exclusive${mode}`)).mode & 0o777).toBe(0o777);
+    }
+  });
+
+  it('outlast a killed perl, and refuse access if none can be started', async () => {
+    const { client, file, events, read } = await serveFile();
+    const killPerl = async (): Promise<void> => {
+      const children = readFileSync('/proc/thread-self/children', 'utf8').trim().split(' ');
+      const perls = children.filter((pid) => readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('posix_acl'));
+      expect(perls).toHaveLength(1);
+      process.kill(Number(perls[0]), 'SIGKILL');
+      await client.setattr(file, { mtime: 'now' });
+    };
+    expect(await read()).toBe(0);
+    await killPerl();
+    expect(await read()).toBe(0);
+    await killPerl();
+    vi.stubEnv('PATH', '/nonexistent');
+    expect([await read(), await read(), (await client.read(file, 0, 4)).status]).toEqual([statusNumbers.IO, statusNumbers.IO, 0]);
+    expect(events).toEqual(['tree.acl']);
+    vi.unstubAllEnvs();
+    await expect.poll(read, { timeout: 30_000 }).toBe(0);
+  });
+});
