@@ -8,7 +8,6 @@ import { makeDirectory } from '../base/make-directory.ts';
 import { makeOwnedDirectory } from '../base/owner.ts';
 import { perlProgram } from '../base/perl.ts';
 import { run } from '../base/processes.ts';
-import { xattrCalls } from '../base/xattr-calls.ts';
 import { configFile, heldDirectory, privateDirectory, stateDirectory } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
 import { isHeld } from '../farm/roots/held-moment.ts';
@@ -16,6 +15,7 @@ import { installReplacement, removePrivate, replacementDirectory, wipePath } fro
 import { byServerOrHere } from '../farm/roots/server-lock.ts';
 import removeDefaultAcl from '../helpers/remove-default-acl.pl' with { type: 'text' };
 import type { OnProgress } from '../image/progress.ts';
+import { xattrCalls } from '../tree/disk/xattr-calls.ts';
 import { skipNumbers } from '../tree/private/skip-numbers.ts';
 import { isOfFiles } from './back-up.ts';
 import { occupied, openAbove, openStage } from './destination.ts';

@@ -4,8 +4,8 @@ import { readlinkSync, readSync, writeSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { systemCode } from '../../base/errors.ts';
 import { perlProgram } from '../../base/perl.ts';
-import { xattrCalls } from '../../base/xattr-calls.ts';
 import program from '../../helpers/read-acl.pl' with { type: 'text' };
+import { xattrCalls } from './xattr-calls.ts';
 
 /** A request blocks its thread for at most this long. It must outlast the start of Perl on a busy machine. */
 const timeoutMs = 20_000;
