@@ -7,7 +7,7 @@ import { AliasError, plainValue } from './yaml-value.ts';
 export type Checked<Data> = { readonly data: Data } | { readonly complaints: readonly Complaint[] };
 
 /** The data of a YAML file; or a message, which begins with `file:line:column:`. */
-export type YamlFile<Data> = { readonly kind: 'data'; readonly data: Data } | { readonly kind: 'syntax' | 'invalid'; readonly message: string };
+export type YamlFile<Data> = { readonly kind: 'data'; readonly data: Data } | { readonly kind: 'syntax'; readonly message: string } | { readonly kind: 'invalid'; readonly message: string; readonly withoutPositions: string };
 
 /** More complaints than a screen has lines help nobody. */
 const complaintsMost = 40;
@@ -45,11 +45,11 @@ export function readYaml<Data>(
   const result = double.length > 0 ? { complaints: double } : check(value);
   if ('data' in result) return { kind: 'data', data: result.data };
   const complaints: readonly Located[] = result.complaints;
-  const messages = complaints
-    .slice(0, complaintsMost)
-    .map(({ path, message, offset = offsetOf(document, path) }) => `${place(offset)}: ${path.length === 0 ? '' : `${path.join('.')}: `}${message}`);
-  if (complaints.length > complaintsMost) messages.push(`and ${complaints.length - complaintsMost} more`);
-  return { kind: 'invalid', message: messages.join('\n') };
+  const shown = complaints.slice(0, complaintsMost);
+  const rest = complaints.length > complaintsMost ? [`and ${complaints.length - complaintsMost} more`] : [];
+  const plain = ({ path, message }: Located): string => (path.length === 0 ? message : `${path.join('.')}: ${message}`);
+  const positioned = (each: Located): string => `${place(each.offset ?? offsetOf(document, each.path))}: ${plain(each)}`;
+  return { kind: 'invalid', message: [...shown.map(positioned), ...rest].join('\n'), withoutPositions: [...shown.map(plain), ...rest].join('\n') };
 }
 
 interface Located extends Complaint {

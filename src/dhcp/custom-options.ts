@@ -51,15 +51,15 @@ interface Written {
 export function parseCustomOption(nameOrNumber: string, value: unknown): CustomOption {
   const { code, type, value: plain, always } = writtenOption(nameOrNumber, value);
   const owned = ownedOptions.get(code);
-  if (owned !== undefined) throw refusal(nameOrNumber, `option ${optionName(code)} cannot be set: ${owned}`, 'leave it out');
+  if (owned !== undefined) throw refusal(`option ${optionName(code)} cannot be set: ${owned}`, 'leave it out');
   const bytes = optionBytes(type, plain);
-  if (typeof bytes === 'string') throw refusal(nameOrNumber, `option ${named(nameOrNumber, code)} ${bytes}`, `its type is ${type}: ${optionTypes[type]}`);
-  if (bytes.length > longestValue) throw refusal(nameOrNumber, `option ${named(nameOrNumber, code)} has ${bytes.length} bytes`, `${longestValue} are possible`);
+  if (typeof bytes === 'string') throw refusal(`option ${named(nameOrNumber, code)} ${bytes}`, `its type is ${type}: ${optionTypes[type]}`);
+  if (bytes.length > longestValue) throw refusal(`option ${named(nameOrNumber, code)} has ${bytes.length} bytes`, `${longestValue} are possible`);
   return { code, value: bytes, always };
 }
 
-function refusal(nameOrNumber: string, message: string, hint: string): FarmError {
-  return new FarmError('dhcp.option', message, `${hint} (options: ${nameOrNumber})`);
+function refusal(message: string, hint: string): FarmError {
+  return new FarmError('dhcp.option', message, hint);
 }
 
 function named(nameOrNumber: string, code: number): string {
@@ -69,8 +69,8 @@ function named(nameOrNumber: string, code: number): string {
 function writtenOption(nameOrNumber: string, value: unknown): Written {
   const { code: written, type, value: plain, always = false, ...unknown } = isMapping(value) ? value : { value };
   const surplus = Object.keys(unknown)[0];
-  if (surplus !== undefined) throw refusal(nameOrNumber, `an option has no "${surplus}"`, 'it may have code, type, value and always');
-  if (typeof always !== 'boolean') throw refusal(nameOrNumber, '"always" is true or false', 'true sends it to clients that do not ask for it');
+  if (surplus !== undefined) throw refusal(`an option has no "${surplus}"`, 'it may have code, type, value and always');
+  if (typeof always !== 'boolean') throw refusal('"always" is true or false', 'true sends it to clients that do not ask for it');
   const code = codeOf(nameOrNumber, written);
   return { code, type: typeOf(nameOrNumber, code, type, plain), value: plain, always };
 }
@@ -83,12 +83,12 @@ function codeOf(nameOrNumber: string, written: unknown): number {
   const number = /^\d{1,3}$/.test(nameOrNumber) ? Number(nameOrNumber) : undefined;
   const own = number ?? knownOption(nameOrNumber)?.code;
   if (written !== undefined && own !== undefined && written !== own) {
-    throw refusal(nameOrNumber, `option "${nameOrNumber}" has the code ${own}`, `leave out "code", or take a name that is not ${optionName(own)}’s`);
+    throw refusal(`option "${nameOrNumber}" has the code ${own}`, `leave out "code", or take a name that is not ${optionName(own)}’s`);
   }
   const code = own ?? written;
-  if (code === undefined) throw refusal(nameOrNumber, `there is no option "${nameOrNumber}"`, privateUse);
+  if (code === undefined) throw refusal(`there is no option "${nameOrNumber}"`, privateUse);
   if (typeof code !== 'number' || !Number.isInteger(code) || code < 0 || code > 255) {
-    throw refusal(nameOrNumber, `${JSON.stringify(code)} is no option code`, 'codes are from 1 to 254');
+    throw refusal(`${JSON.stringify(code)} is no option code`, 'codes are from 1 to 254');
   }
   return code;
 }
@@ -96,11 +96,11 @@ function codeOf(nameOrNumber: string, written: unknown): number {
 function typeOf(nameOrNumber: string, code: number, written: unknown, value: unknown): OptionType {
   if (written !== undefined) {
     if (typeof written === 'string' && isOptionType(written)) return written;
-    throw refusal(nameOrNumber, `${JSON.stringify(written)} is no type of option`, `types are ${Object.keys(optionTypes).join(', ')}`);
+    throw refusal(`${JSON.stringify(written)} is no type of option`, `types are ${Object.keys(optionTypes).join(', ')}`);
   }
   const known = knownOption(code);
   if (known !== undefined) return known.type;
-  if (typeof value !== 'string') throw refusal(nameOrNumber, `the type of option ${nameOrNumber} is not known`, privateUse);
+  if (typeof value !== 'string') throw refusal(`the type of option ${nameOrNumber} is not known`, privateUse);
   return value.startsWith('hex:') ? 'hex' : 'text';
 }
 

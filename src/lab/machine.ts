@@ -101,13 +101,13 @@ export class Machine {
       this.log('warn', 'machine.qemu', { line });
     });
     child.stderr.on('data', complain);
-    const ended = new Promise<string>((resolve) => {
-      child.on('error', (error) => resolve(error.message));
-      child.on('close', (code, signal) => resolve(signal ?? `status ${code}`));
-    }).then((how) => {
+    const ended = new Promise<{ how: string; isClean: boolean }>((resolve) => {
+      child.on('error', (error) => resolve({ how: error.message, isClean: false }));
+      child.on('close', (code, signal) => resolve({ how: signal ?? `status ${code}`, isClean: code === 0 }));
+    }).then(({ how, isClean }) => {
       this.running = undefined;
       this.since = Date.now();
-      this.why = how === 'status 0' ? undefined : [how, ...complaints.slice(-2)].join(': ');
+      this.why = isClean ? undefined : [how, ...complaints.slice(-2)].join(': ');
       this.log('info', 'machine.stopped', { how });
     });
     try {

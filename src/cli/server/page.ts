@@ -1,12 +1,12 @@
 // farm page: opens the page on this machine, and makes and takes back its logins.
 import { once } from 'node:events';
-import { connect, createServer, type Socket } from 'node:net';
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { userInfo } from 'node:os';
 import { pipeline } from 'node:stream';
 import { Command } from 'commander';
 import { ipv4 } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
-import { listen, socketName } from '../../boot/http/listen.ts';
+import { listen } from '../../boot/http/listen.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { pageSocket } from '../../farm/config/directory.ts';
 import { Tokens } from '../../page/tokens.ts';
@@ -67,6 +67,7 @@ async function offer(directory: string, port: number): Promise<void> {
   const server = createServer({ allowHalfOpen: true }, (browser: Socket) => pipeline(browser, connect({ path, allowHalfOpen: true }), browser, () => {}));
   const place = { address: ipv4('127.0.0.1'), port };
   await listen(server, place);
-  console.log(`http://${socketName(server, place).replace('tcp ', '')}/#token=${newToken(directory, Date.now() + defaultHours * hour)}`);
+  const bound = server.address() as AddressInfo;
+  console.log(`http://${place.address}:${bound.port}/#token=${newToken(directory, Date.now() + defaultHours * hour)}`);
   process.stderr.write('Open this link in a browser. Ctrl-C closes the port.\n');
 }

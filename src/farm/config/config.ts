@@ -11,6 +11,17 @@ import { plainNode } from './plain-nodes.ts';
 import type { NodeText } from './schema.ts';
 import { keepVarsSpelling } from './vars.ts';
 
+/** A farm.yaml that is valid YAML but fails validation. */
+export class InvalidConfigError extends FarmError {
+  /** The message without file name, lines and columns. */
+  readonly withoutPositions: string;
+
+  constructor(message: string, withoutPositions: string) {
+    super('config.invalid', message, `correct ${configFile}; docs/reference/farm.yaml.md describes every key`);
+    this.withoutPositions = withoutPositions;
+  }
+}
+
 /** Reads and checks `<directory>/farm.yaml`. Throws `FarmError` `farm.missing`, `config.syntax` and `config.invalid`. */
 export function loadFarm(directory: string): Farm {
   const path = join(directory, configFile);
@@ -31,7 +42,7 @@ export function parseFarm(text: string, directory: string): Farm {
   const file = readYaml(text, join(directory, configFile), (value) => checkedFarm(value, directory), keepVarsSpelling);
   if (file.kind === 'data') return file.data;
   if (file.kind === 'syntax') throw new FarmError('config.syntax', file.message, 'the file is YAML 1.2: check indentation, quotes and each `*name` there');
-  throw new FarmError('config.invalid', file.message, `correct ${configFile}; docs/reference/farm.yaml.md describes every key`);
+  throw new InvalidConfigError(file.message, file.withoutPositions);
 }
 
 /** Reads a farm.yaml whose nodes have one line each. Returns undefined if a node has another form or anything is wrong: then YAML has to read the whole, for the places. */

@@ -79,8 +79,7 @@ function readOption(name: string, value: unknown, context: z.RefinementCtx): Far
     if (!(error instanceof FarmError)) throw error;
     const known = optionNames();
     const isUnknown = !/^\d+$/.test(name) && !known.includes(name);
-    const remedy = error.hint?.replace(/ \(options: .*\)$/s, '');
-    const message = `${error.message}${isUnknown ? nearest(name, known) : ''}${remedy === undefined ? '' : `; ${remedy}`}`;
+    const message = `${error.message}${isUnknown ? nearest(name, known) : ''}${error.hint === undefined ? '' : `; ${error.hint}`}`;
     context.addIssue({ code: 'custom', path: [name], message });
     return undefined;
   }

@@ -11,6 +11,7 @@ import { isServed } from './ask-server.ts';
 import { lockHolder } from './config-lock.ts';
 import { type EditedConfig, editConfig } from './edit-config.ts';
 import { changeNodes, type NodeChange, removeNodes, renameNodes } from './nodes-text.ts';
+import { InvalidConfigError } from '../config/config.ts';
 
 /** A change of nodes: new values by key, where undefined removes the key, and tags to add and to remove. */
 export interface WantedChange {
@@ -128,11 +129,11 @@ async function edit(directory: string, dryRun: boolean, change: (text: string, f
   try {
     return await editConfig(directory, (text) => change(text, parseFarm(text, directory)), dryRun);
   } catch (error) {
-    if (!(error instanceof FarmError) || error.code !== 'config.invalid') throw error;
+    if (!(error instanceof InvalidConfigError)) throw error;
     // Lines and columns are left out: they are those of a text that is not on disk.
     throw new FarmError(
       'node.value',
-      error.message.replace(/^.*?farm\.yaml(?::\d+:\d+)?: /gm, ''),
+      error.withoutPositions,
       'nothing was changed; docs/reference/farm.yaml.md describes every key',
       error,
     );
