@@ -9,8 +9,16 @@ const top = fileURLToPath(new URL('..', import.meta.url));
 rmSync(join(top, 'dist'), { recursive: true, force: true });
 // Compiles each file by itself, without a check of types: `npm run types` makes that, and takes twenty times as long.
 await build({
-  ...{ bundle: true, platform: 'node', format: 'esm', target: 'node20', sourcemap: true, logLevel: 'warning' },
-  ...{ absWorkingDir: top, entryPoints: ['src/**/*.ts'], outbase: 'src', outdir: 'dist' },
+  bundle: true,
+  platform: 'node',
+  format: 'esm',
+  target: 'node20',
+  sourcemap: true,
+  logLevel: 'warning',
+  absWorkingDir: top,
+  entryPoints: ['src/**/*.ts'],
+  outbase: 'src',
+  outdir: 'dist',
   plugins: [
     {
       name: 'imports stay',
@@ -41,15 +49,26 @@ require = (name) => ${JSON.stringify(later)}.includes(name)
   : requireNow(name);`;
 await build({
   ...common,
-  ...{ format: 'cjs', target: 'node20', minify: true, banner: { js: loader } },
-  ...{ entryPoints: [join(top, 'src/agent/snapshot.ts')], outfile: join(top, 'dist/agent/farm-snapshot.cjs') },
+  format: 'cjs',
+  target: 'node20',
+  minify: true,
+  banner: { js: loader },
+  entryPoints: [join(top, 'src/agent/snapshot.ts')],
+  outfile: join(top, 'dist/agent/farm-snapshot.cjs'),
 });
 copyFileSync(join(top, 'src/agent/tools/mosrun'), join(top, 'dist/agent/mosrun'));
 
 // The files that browsers load, also those of some years ago.
 const page = await build({
-  ...{ bundle: true, format: 'esm', target: ['chrome111', 'firefox115', 'safari16.4'], minify: true, logLevel: 'warning', metafile: true },
-  ...{ absWorkingDir: join(top, 'src/page/browser'), outdir: join(top, 'dist/page/files'), loader: { '.html': 'copy', '.svg': 'copy' } },
+  bundle: true,
+  format: 'esm',
+  target: ['chrome111', 'firefox115', 'safari16.4'],
+  minify: true,
+  logLevel: 'warning',
+  metafile: true,
+  absWorkingDir: join(top, 'src/page/browser'),
+  outdir: join(top, 'dist/page/files'),
+  loader: { '.html': 'copy', '.svg': 'copy' },
   entryPoints: [
     { in: 'main.tsx', out: 'page' },
     { in: 'page.css', out: 'page' },

@@ -15,9 +15,15 @@ for (let id = 1; id <= Number(count); id += 1) {
   ids.set(ipv4(`${network}.${id}`), id);
 }
 const facts = {
-  ...{ flags: noFlags, guests: 0, version: '0.1.0', speed: 10_000, cpus: 4 },
+  flags: noFlags,
+  guests: 0,
+  version: '0.1.0',
+  speed: 10_000,
+  cpus: 4,
   measures: {
-    ...{ load: 100, utilization: 0.25, pressure: { cpu: 0, memory: 0, io: 0 } },
+    load: 100,
+    utilization: 0.25,
+    pressure: { cpu: 0, memory: 0, io: 0 },
     memory: { total: 2 ** 34, free: 2 ** 33, usable: 2 ** 33, swapTotal: 0, swapFree: 0 },
     rates: { networkIn: 0, networkOut: 0, diskRead: 0, diskWrite: 0 },
   },
@@ -25,7 +31,16 @@ const facts = {
 for (const [id, address] of addresses) {
   if (id === 1) continue; // the real one
   await startMembership({
-    ...{ cluster: 'farm', port: Number(port), interval: 1000, self: { id, address }, incarnation: Date.now() * 1000 },
-    ...{ map: () => ({ addresses, ids }), keys: () => keys, facts: () => facts, refuse: () => {}, onChange: () => {}, log: () => {} },
+    cluster: 'farm',
+    port: Number(port),
+    interval: 1000,
+    self: { id, address },
+    incarnation: Date.now() * 1000,
+    map: () => ({ addresses, ids }),
+    keys: () => keys,
+    facts: () => facts,
+    refuse: () => {},
+    onChange: () => {},
+    log: () => {},
   });
 }

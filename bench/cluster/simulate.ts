@@ -64,7 +64,12 @@ function measure(nodes: number, loss: number): Row {
   // Everybody who hears of it has an event of its own: a rumour is one for each node.
   const wrong = (to: 'suspect' | 'dead') => simulation.events.filter((event) => event.to === to && !victims.includes(event.id)).length / nodes / hours;
   return {
-    ...{ nodes, loss, age: mean(ages), oldest: mean(oldest), bytes, datagrams },
+    nodes,
+    loss,
+    age: mean(ages),
+    oldest: mean(oldest),
+    bytes,
+    datagrams,
     formula: meanAge(nodes, Math.min(window, nodes - 1.5)) / stepsPerRound,
     formulaOldest: oldestAge(nodes, Math.min(window, nodes - 1)) / stepsPerRound,
     first: mean(delays.map((found) => Math.min(...found))),

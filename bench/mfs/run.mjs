@@ -81,8 +81,14 @@ function fill(directory) {
 async function startNode(program, self, folder) {
   const other = 3 - self;
   const settings = {
-    ...{ self, host: addressOf(self), peers: { [other]: addressOf(other) }, top: join(folder, `top${self}`), scratch: join(folder, `state${self}`) },
-    ...{ linkPort: 4690, mfsPort: 4680 + self, privileged: false },
+    self,
+    host: addressOf(self),
+    peers: { [other]: addressOf(other) },
+    top: join(folder, `top${self}`),
+    scratch: join(folder, `state${self}`),
+    linkPort: 4690,
+    mfsPort: 4680 + self,
+    privileged: false,
   };
   const flags = options.flags.split(' ').filter((flag) => flag !== '');
   if (options.profile !== undefined) flags.push('--cpu-prof', `--cpu-prof-dir=${join(options.profile, `node${self}`)}`);

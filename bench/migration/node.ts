@@ -45,8 +45,15 @@ let moved: (figures: MoveFigures | undefined) => void = () => {};
 let precopy = true;
 const nowhere = { input: 0, inputEnded: false, output: 0, errors: 0 };
 const silent: Attached = {
-  ...{ over: Promise.resolve(), pause() {}, standing: () => nowhere, unpause() {}, delivered: async () => {} },
-  ...{ detach: async () => nowhere, resume() {}, release() {}, leave: async () => {} },
+  over: Promise.resolve(),
+  pause() {},
+  standing: () => nowhere,
+  unpause() {},
+  delivered: async () => {},
+  detach: async () => nowhere,
+  resume() {},
+  release() {},
+  leave: async () => {},
 };
 const versions = { agent: '0', kernel: '0', criu: '0', image: '', features: [] };
 const node: ThisNode = { self, link, versions, now, log, member: () => undefined, others: () => [], after() {} };

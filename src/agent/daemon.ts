@@ -289,7 +289,7 @@ export class Agent {
     });
     const { mountPoint, port } = settings.hpc;
     try {
-      const service = await startHpc(source, { log, mountPoint, key: key.keys[0], ...(port === undefined ? {} : { port }) });
+      const service = await startHpc(source, { log, mountPoint, key: key.keys[0], port });
       if (mountPoint === hpcPlace) this.stopping.signal.addEventListener('abort', openDesk(service.tree, log));
       return service;
     } catch (error) {

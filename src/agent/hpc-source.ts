@@ -16,7 +16,9 @@ const statusOf: Readonly<Record<MemberState, HpcNode['status']>> = { alive: 'up'
 
 /** Numbers shown for a quiet node, which tells none, and for a node that was never heard of. */
 const unmeasured: Measures = {
-  ...{ load: 0, utilization: 0, pressure: { cpu: 0, memory: 0, io: 0 } },
+  load: 0,
+  utilization: 0,
+  pressure: { cpu: 0, memory: 0, io: 0 },
   memory: { total: 0, free: 0, usable: 0, swapTotal: 0, swapFree: 0 },
   rates: { networkIn: 0, networkOut: 0, diskRead: 0, diskWrite: 0 },
 };
@@ -134,7 +136,11 @@ function node(id: number, name: string, address: string, status: HpcNode['status
 
 const nobody: Facts = {
   flags: { stay: false, lstay: false, block: false, quiet: false, nomfs: false, expel: false },
-  ...{ guests: 0, version: '', speed: 0, cpus: 0, measures: undefined },
+  guests: 0,
+  version: '',
+  speed: 0,
+  cpus: 0,
+  measures: undefined,
 };
 
 function readHosts(): string {

@@ -46,8 +46,14 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
       return { id, isUp, isLost, nomfs: (member?.facts?.flags ?? noFlags).nomfs };
     });
   const mfs = await startMfs({
-    ...{ self: self.id, link, members, nomfs: () => state.get().flags.nomfs, log, mountPoint: mfsPlace, cacheSeconds: mfsCache },
-    ...(program === undefined ? {} : { program }),
+    self: self.id,
+    link,
+    members,
+    nomfs: () => state.get().flags.nomfs,
+    log,
+    mountPoint: mfsPlace,
+    cacheSeconds: mfsCache,
+    program,
   }).catch((error: unknown) => {
     log('error', 'mfs.absent', { reason: sentence(error) });
     return undefined;

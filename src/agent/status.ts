@@ -21,8 +21,8 @@ export interface StatusMember {
   readonly address: string;
   readonly state: MemberState | 'self';
   /** Age of `facts`, in seconds. */
-  readonly age?: number;
-  readonly facts?: Facts;
+  readonly age?: number | undefined;
+  readonly facts?: Facts | undefined;
 }
 
 export interface Status {
@@ -110,8 +110,13 @@ export function readStatus(value: unknown): Status {
   const from = fields(value, 'status');
   const refused = fields(from.get('refused'), 'refused');
   return {
-    ...{ name: text(from, 'name'), id: whole(from, 'id'), cluster: text(from, 'cluster'), map: text(from, 'map') },
-    ...{ stage: oneOf(from, 'stage', stages), system: text(from, 'system'), version: text(from, 'version') },
+    name: text(from, 'name'),
+    id: whole(from, 'id'),
+    cluster: text(from, 'cluster'),
+    map: text(from, 'map'),
+    stage: oneOf(from, 'stage', stages),
+    system: text(from, 'system'),
+    version: text(from, 'version'),
     refused: Object.fromEntries([...refused.keys()].map((reason) => [reason, whole(refused, reason)])),
     members: list(from, 'members', nodeIdMax, readMember),
   };
@@ -121,7 +126,7 @@ function readMember(value: unknown): StatusMember {
   const from = fields(value, 'a member');
   const [age, facts] = [perhaps(from, 'age', amount), perhaps(from, 'facts', (all, name) => readFacts(all.get(name)))];
   const member = { id: whole(from, 'id', 1, nodeIdMax), address: text(from, 'address'), state: oneOf(from, 'state', ['self', ...memberStates] as const) };
-  return { ...member, ...(age === undefined ? {} : { age }), ...(facts === undefined ? {} : { facts }) };
+  return { ...member, age, facts };
 }
 
 /** Returns the status as a table for people. */

@@ -38,7 +38,10 @@ export function isInstalled(program: string): boolean {
 /** Runs `command` and returns its stdout. Throws `FarmError` `program.missing` or `program.failed`, or the signal's reason. */
 export async function run(command: string, args: readonly string[], options: RunOptions = {}): Promise<Buffer> {
   const child = spawn(command, args, {
-    ...{ cwd: options.cwd, env: options.env, signal: options.signal, killSignal: options.killSignal },
+    cwd: options.cwd,
+    env: options.env,
+    signal: options.signal,
+    killSignal: options.killSignal,
     stdio: ['pipe', 'pipe', 'pipe'],
   });
   const stdout: Buffer[] = [];

@@ -7,7 +7,10 @@ import { AliasError, plainValue } from './yaml-value.ts';
 export type Checked<Data> = { readonly data: Data } | { readonly complaints: readonly Complaint[] };
 
 /** The data of a YAML file; or a message, which begins with `file:line:column:`. */
-export type YamlFile<Data> = { readonly kind: 'data'; readonly data: Data } | { readonly kind: 'syntax'; readonly message: string } | { readonly kind: 'invalid'; readonly message: string; readonly withoutPositions: string };
+export type YamlFile<Data> =
+  | { readonly kind: 'data'; readonly data: Data }
+  | { readonly kind: 'syntax'; readonly message: string }
+  | { readonly kind: 'invalid'; readonly message: string; readonly withoutPositions: string };
 
 /** More complaints than a screen has lines help nobody. */
 const complaintsMost = 40;

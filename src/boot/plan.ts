@@ -14,8 +14,8 @@ export type BootAction = 'default' | 'local' | 'memtest' | 'shell' | 'reinstall'
 export interface BootPlan {
   readonly node: string;
   /** Hardware address of the card that boots; absent for a node that is known by something else. */
-  readonly mac?: Mac;
-  readonly uuid?: string;
+  readonly mac?: Mac | undefined;
+  readonly uuid?: string | undefined;
   readonly address: Ipv4;
   /** The farm's address as the node reaches it. */
   readonly server: Ipv4;

@@ -30,7 +30,7 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
       recipe: recipeIn(farm, recipe),
       kernel,
       ...(batch === undefined ? {} : { complete: withSlurm }),
-      ...(signingKey === undefined ? {} : { signingKey }),
+      signingKey,
       agent: {
         script: join(agentDirectory, 'farm-snapshot.cjs'),
         name: snapshotName(plainPrograms.map((name) => readFileSync(join(agentDirectory, name)))),

@@ -129,9 +129,28 @@ export const answersMax = 64;
 
 export function newTable(cluster: string, self: number, ids: Iterable<number>, incarnation: number, facts: Facts, interval: number, now: number): MemberTable {
   const table: MemberTable = {
-    ...{ cluster, self, incarnation, refutation: 0, beat: 0, beatAt: now, sequence: 0, facts, interval, tickedAt: now },
-    ...{ members: new Map(), fresh: [], live: [], liveAt: new Map(), suspects: new Set(), urgent: new Map(), calm: new Map() },
-    ...{ order: [], probes: [], favours: [], checks: new Set(), answers: answersMax },
+    cluster,
+    self,
+    incarnation,
+    refutation: 0,
+    beat: 0,
+    beatAt: now,
+    sequence: 0,
+    facts,
+    interval,
+    tickedAt: now,
+    members: new Map(),
+    fresh: [],
+    live: [],
+    liveAt: new Map(),
+    suspects: new Set(),
+    urgent: new Map(),
+    calm: new Map(),
+    order: [],
+    probes: [],
+    favours: [],
+    checks: new Set(),
+    answers: answersMax,
     refused: { cluster: 0, stranger: 0, address: 0, recipient: 0, own: 0, session: 0, stale: 0 },
   };
   replaceMap(table, ids, now);

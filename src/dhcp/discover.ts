@@ -7,14 +7,14 @@ import type { DhcpPacket } from './packet.ts';
 /** Identifiers that a machine sends, and the network that it is on. */
 export interface DiscoveringMachine {
   readonly mac: Mac;
-  readonly clientId?: Buffer;
-  readonly uuid?: string;
+  readonly clientId?: Buffer | undefined;
+  readonly uuid?: string | undefined;
   /** Address of the relay agent that passes the DISCOVER on (giaddr). */
-  readonly relay?: Ipv4;
+  readonly relay?: Ipv4 | undefined;
   /** An address of the machine's network (RFC 3011), for a machine whose relay is not known. */
   readonly subnet?: Ipv4;
-  readonly circuitId?: Buffer;
-  readonly remoteId?: Buffer;
+  readonly circuitId?: Buffer | undefined;
+  readonly remoteId?: Buffer | undefined;
 }
 
 /** `system` is the DHCP client of an operating system, which asks for every option; the others load what the answer names. */

@@ -78,7 +78,7 @@ export interface DhcpExchange {
   readonly client: BootClient;
   readonly mac?: Mac;
   readonly relay?: Ipv4;
-  readonly host?: DhcpHost;
+  readonly host?: DhcpHost | undefined;
   /** Address that was given, refused, declined or released. */
   readonly address?: Ipv4;
   /** Name or URL of the boot file. */
@@ -133,5 +133,5 @@ export function describeExchange(
 }
 
 export function ignore(asked: ReadRequest, reason: DhcpReason, detail: string, host?: DhcpHost): DhcpAnswer {
-  return { kind: 'silence', exchange: describeExchange('dhcp.ignore', asked, { reason, detail, ...(host === undefined ? {} : { host }) }) };
+  return { kind: 'silence', exchange: describeExchange('dhcp.ignore', asked, { reason, detail, host }) };
 }

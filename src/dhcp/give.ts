@@ -63,7 +63,7 @@ export function whyNothing(client: BootClient, next: BootFile | NothingToBoot | 
 
 /** Answers with a NAK. */
 export function refuse(asked: LocatedRequest, address: Ipv4, reason: DhcpReason, detail: string, host?: DhcpHost): DhcpAnswer {
-  const more = { address, reason, detail, ...(host === undefined ? {} : { host }) };
+  const more = { address, reason, detail, host };
   return answerWith('nak', asked, composeNak(asked.request, asked.client, asked.self, detail), more);
 }
 

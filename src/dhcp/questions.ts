@@ -8,17 +8,17 @@ export interface DhcpAsker {
   /** Hardware address. Absent over InfiniBand, whose addresses do not fit into the field (RFC 4390). */
   readonly mac?: Mac;
   /** Client identifier (61). */
-  readonly clientId?: Buffer;
+  readonly clientId?: Buffer | undefined;
   /** UUID of the machine (97). */
-  readonly uuid?: string;
+  readonly uuid?: string | undefined;
   /** Address of the relay agent that passed the request on: giaddr. */
-  readonly relay?: Ipv4;
+  readonly relay?: Ipv4 | undefined;
   /** An address of the machine's network: RFC 3527 link selection (82.5), else RFC 3011 (118), else giaddr, else the server's own address. */
   readonly link: Ipv4;
   /** Port that the machine is plugged into (82.1), as the relay agent wrote it. */
-  readonly circuitId?: Buffer;
+  readonly circuitId?: Buffer | undefined;
   /** Identifier that the relay agent adds for the machine's end of the line (82.2). */
-  readonly remoteId?: Buffer;
+  readonly remoteId?: Buffer | undefined;
   /** Host name (12). */
   readonly hostName?: string;
   readonly client: BootClient;

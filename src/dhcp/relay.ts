@@ -6,16 +6,16 @@ import type { DhcpPacket } from './packet.ts';
 
 export interface RelayInformation {
   /** Port that the client is plugged into, as the relay agent calls it (82.1). */
-  readonly circuitId?: Buffer;
+  readonly circuitId?: Buffer | undefined;
   /** Identifier that the relay agent adds for the client's end of the line (82.2). */
-  readonly remoteId?: Buffer;
+  readonly remoteId?: Buffer | undefined;
   /**
    * An address of the client's network: RFC 3527 link selection (82.5), else RFC 3011 subnet selection (118), else giaddr; absent if the client is on the
    * server's own.
    */
-  readonly link?: Ipv4;
+  readonly link?: Ipv4 | undefined;
   /** Address that the reply is to have as server identifier, so that renewals pass the relay agent too (82.11, RFC 5107). */
-  readonly signAs?: Ipv4;
+  readonly signAs?: Ipv4 | undefined;
 }
 
 const circuitId = 1;
@@ -41,10 +41,10 @@ export function relayInformation(request: DhcpPacket): RelayInformation {
   const link = (relay === undefined ? undefined : address(parts, linkSelection)) ?? selected ?? relay;
   const signAs = relay === undefined ? undefined : address(parts, serverIdentifierOverride);
   return {
-    ...(circuit === undefined ? {} : { circuitId: circuit }),
-    ...(remote === undefined ? {} : { remoteId: remote }),
-    ...(link === undefined ? {} : { link }),
-    ...(signAs === undefined ? {} : { signAs }),
+    circuitId: circuit,
+    remoteId: remote,
+    link,
+    signAs,
   };
 }
 

@@ -59,8 +59,7 @@ const consequence = 'replies to machines that have no address yet are broadcast 
 /** Starts the service on 0.0.0.0, because broadcasts reach no socket that is bound to a unicast address. Throws the `FarmError`s of `openUdp`. */
 export async function startDhcpServer(options: DhcpServerOptions): Promise<DhcpService> {
   const { interface: name, port = 67, bootServerPort = 4011, log } = options;
-  const open = (number: number) =>
-    openUdp({ address: ipv4Any, port: number, broadcast: true, receiveBuffer, ...(name === undefined ? {} : { interface: name }) });
+  const open = (number: number) => openUdp({ address: ipv4Any, port: number, broadcast: true, receiveBuffer, interface: name });
   const requests = await open(port);
   let bootServer: Socket;
   try {

@@ -34,7 +34,7 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
   return {
     node: node.name,
     ...(node.mac === undefined ? {} : { mac: sources.cardInUse?.(node) ?? node.mac }),
-    ...(node.uuid === undefined ? {} : { uuid: node.uuid }),
+    uuid: node.uuid,
     address: node.address,
     server: network.server,
     httpPort: farm.httpPort,

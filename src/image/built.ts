@@ -22,7 +22,7 @@ export interface ImageManifest {
   readonly epoch: number;
   readonly kernel: { readonly release: string; readonly package: string; readonly packageVersion: string };
   /** The container image that was imported, with its digest. */
-  readonly origin?: string;
+  readonly origin?: string | undefined;
   /** Every other file of the image, by path; the version is computed from them. */
   readonly contents: Readonly<Record<string, FileContent>>;
   readonly root: { readonly paths: number; readonly bytes: number };

@@ -46,7 +46,7 @@ export interface LabOptions {
   /** True if the lab goes on when the calling process ends; false by default. */
   readonly keep?: boolean;
   /** Ends the lab while it starts. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Directory of a saved lab with the same network and machines, which go on from there. */
   readonly saved?: string;
   /** Path of the compiled `supervisor.ts`; by default the one beside this file. */

@@ -90,7 +90,7 @@ async function perform(request: Request, connection: Socket): Promise<void> {
 
 function refusal(error: unknown): Reply {
   const told = error instanceof FarmError ? error : new FarmError('lab.failed', sentence(error));
-  return { ok: false, code: told.code, message: told.message, ...(told.hint === undefined ? {} : { hint: told.hint }) };
+  return { ok: false, code: told.code, message: told.message, hint: told.hint };
 }
 
 async function answer(line: string, connection: Socket): Promise<Reply> {

@@ -24,7 +24,7 @@ export interface LockServiceOptions {
   /** First cookie for calls to clients. It should be another one after a restart. */
   readonly firstCookie: number;
   /** Length of the grace period, in milliseconds. */
-  readonly graceTime?: number;
+  readonly graceTime?: number | undefined;
   readonly limits?: LockLimits;
   readonly shareLimits?: ShareLimits;
 }

@@ -68,7 +68,7 @@ export function openLocks({ path, questions, log, timers = systemTimers, caller 
   }
   const monitored = new Monitored(record, journal);
   const dependencies: LockDependencies = { questions, timers, log, call: (call) => caller.call(call) };
-  const service = new LockService({ dependencies, monitored, firstCookie: randomInt(2 ** 32), ...(graceTime === undefined ? {} : { graceTime }) });
+  const service = new LockService({ dependencies, monitored, firstCookie: randomInt(2 ** 32), graceTime });
   const close = async () => {
     service.close();
     caller.close();

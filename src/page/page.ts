@@ -58,7 +58,13 @@ export function openPage(parts: PageParts, { files: directory, command, recentLo
   });
   const signedIn = audience(() => fill(everybody.room(), planFile.read()));
   const api: Api = {
-    ...{ ...parts, everybody, signedIn, planFile, recentLog, log, clock },
+    ...parts,
+    everybody,
+    signedIn,
+    planFile,
+    recentLog,
+    log,
+    clock,
     commands: new Commands([command, '-C', live.directory]),
     tokens: new Tokens(live.directory),
     passwords: new Passwords(),

@@ -45,7 +45,7 @@ export interface FarmServerOptions {
   readonly directory: string;
   readonly only: readonly ServiceName[];
   /** Port on 127.0.0.1 for nginx, which then listens on the farm's HTTP port itself. */
-  readonly behindProxy?: number;
+  readonly behindProxy?: number | undefined;
   readonly builtinOverlay: string;
   readonly programFiles: readonly OverlayFile[];
   readonly scriptTemplate: { readonly text: string; readonly origin: string };

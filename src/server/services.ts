@@ -68,7 +68,7 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
         return place === undefined ? undefined : { ...place, name: path.slice(path.lastIndexOf('/') + 1), replace: true };
       },
       singlePort: tftp.singlePort,
-      ...(tftp.largestBlock === undefined ? {} : { largestBlock: tftp.largestBlock }),
+      largestBlock: tftp.largestBlock,
       log,
       clock,
     });
@@ -78,7 +78,7 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
     return startHttpServer({
       address: server,
       port: httpPort,
-      ...(tls === undefined ? {} : { tls }),
+      tls,
       routes,
       isRoutine,
       isNode: (client) => live.published.byAddress.has(client),

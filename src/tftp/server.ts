@@ -51,7 +51,7 @@ export interface TftpServerOptions {
   /** True to send everything from the one port, for firewalls that know no TFTP. */
   readonly singlePort?: boolean;
   /** Bytes of the largest block. By default the largest that fits into one frame of the interface with `address`. */
-  readonly largestBlock?: number;
+  readonly largestBlock?: number | undefined;
   readonly log: Log;
   readonly clock: Clock;
   readonly limits?: Partial<TftpLimits>;
@@ -69,7 +69,7 @@ export async function startTftpServer(options: TftpServerOptions): Promise<Servi
   const socket = await openUdp({
     address: options.address,
     port: options.port ?? 69,
-    ...(options.interface === undefined ? {} : { interface: options.interface }),
+    interface: options.interface,
     ...(options.singlePort === true ? { receiveBuffer: sharedReceiveBuffer } : {}),
   });
   return new TftpServer(options, socket);

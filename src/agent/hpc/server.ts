@@ -28,7 +28,7 @@ const owner = 1;
 interface HpcOptions {
   readonly log: Log;
   /** Port of the NFS server on 127.0.0.1; 0 takes any free one. Default 4661. */
-  readonly port?: number;
+  readonly port?: number | undefined;
   /** Mount point; if absent, /hpc is served but not mounted. Mounting needs root. */
   readonly mountPoint?: string;
   /** Secret of this farm that never changes; the key that signs file handles is derived from it. */

@@ -10,15 +10,27 @@ import type { HomeJob } from './home/home-table.ts';
 export function listed({ spec, node, news, checkpoint, options, state, began, since, moves }: HomeJob): JobListed {
   const { id, origin, home, deputy: pid, uid, args, directory } = spec;
   return {
-    ...{ id, home, node, pid, uid, command: commandOf(args), state, began, since, directory: directory.slice(0, 4096) },
-    ...(origin === undefined ? {} : { origin }),
+    id,
+    home,
+    node,
+    pid,
+    uid,
+    command: commandOf(args),
+    state,
+    began,
+    since,
+    directory: directory.slice(0, 4096),
+    origin,
     args: args.slice(0, argsTold).map((word) => word.slice(0, argTold)),
-    ...{ cpu: news?.cpu ?? 0, memory: news?.memory ?? 0, used: news?.used ?? 0, moves: news?.moves ?? moves },
-    ...(news?.goingTo === undefined ? {} : { goingTo: news.goingTo }),
+    cpu: news?.cpu ?? 0,
+    memory: news?.memory ?? 0,
+    used: news?.used ?? 0,
+    moves: news?.moves ?? moves,
+    goingTo: news?.goingTo,
     locked: news?.wishes.locked ?? options.locked,
-    ...(options.checkpoint === undefined ? {} : { every: options.checkpoint }),
+    every: options.checkpoint,
     ...(checkpoint === undefined || checkpoint === 'kept' ? {} : { checkpoint }),
-    ...(news?.unsaved === undefined ? {} : { unsaved: news.unsaved }),
+    unsaved: news?.unsaved,
     cannotMove: (news?.obstacles ?? []).map(({ message }) => message),
   };
 }
@@ -26,7 +38,7 @@ export function listed({ spec, node, news, checkpoint, options, state, began, si
 /** Returns the part of a job that goes into every report. */
 export function reported(job: HomeJob): JobReported {
   const { id, node, uid, command, state, cpu, memory, used, moves, goingTo } = listed(job);
-  return { id, node, uid, command, state, cpu, memory, used, moves, ...(goingTo === undefined ? {} : { goingTo }) };
+  return { id, node, uid, command, state, cpu, memory, used, moves, goingTo };
 }
 
 /** Returns a job as /hpc and why(1) show it on its home, which is node `self`. */

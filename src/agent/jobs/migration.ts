@@ -156,7 +156,11 @@ async function start(options: MigrationOptions): Promise<Migration> {
       ? undefined
       : startAdoptions(node, { ...adopting, which: options.adopt, hosting, table: home.table, facts, free: () => machine().memory.free });
   const balancer = startBalancer(node, hosting, {
-    ...{ incarnation: options.incarnation, machine, plain, isSeated: way.isSeated, views: () => viewsOf(table, node.now()) },
+    incarnation: options.incarnation,
+    machine,
+    plain,
+    isSeated: way.isSeated,
+    views: () => viewsOf(table, node.now()),
     callTimes: () => parseCallTimes(readFileSync('/proc/self/mountstats', 'latin1'), rootsDirectory),
   });
   const { place } = balancer;
@@ -190,7 +194,11 @@ async function start(options: MigrationOptions): Promise<Migration> {
 
   const homeJobs = () => [...home.table.jobs.values()];
   answerServer({
-    ...{ link, log, checkpoint: checkpoints.make, back: checkpoints.back, adopt: checkpoints.adopt },
+    link,
+    log,
+    checkpoint: checkpoints.make,
+    back: checkpoints.back,
+    adopt: checkpoints.adopt,
     signal: (id, signal) => home.streamsOf(id).control({ signal }),
     list: () => homeJobs().map(listed),
     move: (id, to) => moveJob(home.table, following, id, to).finally(options.report),
@@ -233,7 +241,11 @@ async function start(options: MigrationOptions): Promise<Migration> {
 /** The timers that `after` has set stop with `ended`, and so do all rounds. */
 async function thisNode({ self: { id: self }, link, log, table, image }: MigrationOptions, ended: AbortSignal): Promise<ThisNode> {
   return {
-    ...{ self, link, log, now: () => performance.now(), member: (id) => table.members.get(id) },
+    self,
+    link,
+    log,
+    now: () => performance.now(),
+    member: (id) => table.members.get(id),
     versions: await ownVersions(await criuVersion(), image),
     whyJobsStay: whyRootIsHidden(parseMounts(readFileSync('/proc/self/mountinfo', 'latin1'))),
     others: () => [...table.members.values()].filter(({ id, state }) => id !== self && state === 'alive').map(({ id }) => id),

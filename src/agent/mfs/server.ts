@@ -68,7 +68,7 @@ interface MfsOptions {
   /** Port of the NFS server on 127.0.0.1; 0 takes any free one. Default 4662. */
   readonly port?: number;
   /** File of this program, to serve this node's files from a thread: main calls `serveFilesThread` if `isFilesThread`. If absent, no thread is used. */
-  readonly program?: string | URL;
+  readonly program?: string | URL | undefined;
   /** Directory that other nodes see as this node's root. Default `/`. */
   readonly top?: string;
   /** Directory for the numbers of objects, on a tmpfs. Default /run/farm-agent/mfs. */

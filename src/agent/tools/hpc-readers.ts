@@ -20,9 +20,14 @@ export function readNode(value: unknown): HpcNode {
   const from = fields(value, 'a node');
   const flags = fields(from.get('flags'), 'flags');
   return {
-    ...{ id: whole(from, 'id'), name: text(from, 'name'), address: text(from, 'address') },
+    id: whole(from, 'id'),
+    name: text(from, 'name'),
+    address: text(from, 'address'),
     status: oneOf(from, 'status', ['up', 'suspect', 'down', 'left', 'unknown']),
-    ...{ speed: amount(from, 'speed'), cpus: whole(from, 'cpus'), guests: whole(from, 'guests'), version: text(from, 'version') },
+    speed: amount(from, 'speed'),
+    cpus: whole(from, 'cpus'),
+    guests: whole(from, 'guests'),
+    version: text(from, 'version'),
     flags: flagsWhere((name) => flag(flags, name)),
     // A node that was never heard of has an infinite age, which JSON writes as null.
     age: perhaps(from, 'age', amount) ?? Number.POSITIVE_INFINITY,
@@ -38,11 +43,22 @@ export function readSelf(value: unknown): SelfNode {
 export function readJob(value: unknown): HpcJob {
   const from = fields(value, 'a job');
   return {
-    ...{ pid: whole(from, 'pid'), uid: whole(from, 'uid'), command: text(from, 'command'), node: whole(from, 'node'), atHome: flag(from, 'atHome') },
-    ...{ moves: whole(from, 'moves'), locked: flag(from, 'locked'), goingTo: perhaps(from, 'goingTo', whole) },
-    ...{ cpu: amount(from, 'cpu'), memory: amount(from, 'memory'), used: amount(from, 'used') },
+    pid: whole(from, 'pid'),
+    uid: whole(from, 'uid'),
+    command: text(from, 'command'),
+    node: whole(from, 'node'),
+    atHome: flag(from, 'atHome'),
+    moves: whole(from, 'moves'),
+    locked: flag(from, 'locked'),
+    goingTo: perhaps(from, 'goingTo', whole),
+    cpu: amount(from, 'cpu'),
+    memory: amount(from, 'memory'),
+    used: amount(from, 'used'),
     obstacles: list(from, 'obstacles', sentencesMax, readObstacle),
-    ...{ holds: sentences(from, 'holds'), thinks: text(from, 'thinks', sentenceMax), asked: text(from, 'asked', sentenceMax), saved: sentences(from, 'saved') },
+    holds: sentences(from, 'holds'),
+    thinks: text(from, 'thinks', sentenceMax),
+    asked: text(from, 'asked', sentenceMax),
+    saved: sentences(from, 'saved'),
     ...(from.get('isPlain') === true ? { isPlain: true } : {}),
   };
 }

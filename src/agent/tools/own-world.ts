@@ -13,7 +13,13 @@ const listBytesMax = 64 * 1024 * 1024;
 
 export function ownWorld(hpc: Hpc): World {
   return {
-    ...{ hpc, hostname: hostname(), addresses: localAddresses, readText, writeText, ps, pause },
+    hpc,
+    hostname: hostname(),
+    addresses: localAddresses,
+    readText,
+    writeText,
+    ps,
+    pause,
     out: (text) => void process.stdout.write(text),
     complain: (text) => void process.stderr.write(text),
   };

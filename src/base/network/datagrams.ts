@@ -17,7 +17,7 @@ export interface UdpOptions {
   /** Port to listen on; 0 lets the system choose. */
   readonly port: number;
   /** Name of the only interface that this socket hears and speaks on, e.g. `eth1`. */
-  readonly interface?: string;
+  readonly interface?: string | undefined;
   /** Allows sending to broadcast addresses. */
   readonly broadcast?: boolean;
   /**

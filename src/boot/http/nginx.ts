@@ -10,7 +10,7 @@ export interface NginxValues {
   readonly addresses: readonly Ipv4[];
   readonly port: number;
   /** Absolute paths of the certificate and its key, and the port of HTTPS. */
-  readonly tls?: { readonly certificate: string; readonly key: string; readonly port: number };
+  readonly tls?: { readonly certificate: string; readonly key: string; readonly port: number } | undefined;
   /** Port on loopback on which farm serves HTTP. */
   readonly backend: number;
   /** Secret that shows farm that a request comes from nginx; see `originOf`. */

@@ -59,7 +59,7 @@ export interface HttpTls extends TlsFiles {
 export type HttpServerOptions = HttpPlace &
   ExchangeOptions & {
     /** Certificate and port of a second listener on the same address, for the same routes. */
-    readonly tls?: HttpTls;
+    readonly tls?: HttpTls | undefined;
     readonly shared?: HttpShared;
     readonly limits?: Partial<HttpLimits>;
   };

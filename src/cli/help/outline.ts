@@ -45,8 +45,10 @@ function outlinesIn(from: Fields, name: string): readonly Outline[] {
   return list(from, name, wordsMax, (value) => {
     const command = fields(value, 'a command');
     return {
-      ...{ name: text(command, 'name'), description: text(command, 'description') },
-      ...{ arguments: list(command, 'arguments', wordsMax, readWord), options: list(command, 'options', wordsMax, readWord) },
+      name: text(command, 'name'),
+      description: text(command, 'description'),
+      arguments: list(command, 'arguments', wordsMax, readWord),
+      options: list(command, 'options', wordsMax, readWord),
       commands: outlinesIn(command, 'commands'),
     };
   });

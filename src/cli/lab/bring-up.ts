@@ -44,7 +44,7 @@ export async function bringUp(directory: string, count: number | undefined, choi
       .map(({ name, mac }) => ({ name, mac, ...hardware })),
     serve: serveCommand(directory),
     keep,
-    ...(signal === undefined ? {} : { signal }),
+    signal,
   });
 }
 

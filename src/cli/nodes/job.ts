@@ -84,7 +84,7 @@ function jobRestart(): Command {
     .option('--node <name>', 'on this node; without it where it does best')
     .option('--json', 'for programs')
     .action(async (id: string, { node, json }: JsonOption & { readonly node?: string }, command: Command) => {
-      const made = await order(farmDirectory(command), { ask: 'restart', job: id, ...(node === undefined ? {} : { node }) }, readJobRestarted);
+      const made = await order(farmDirectory(command), { ask: 'restart', job: id, node }, readJobRestarted);
       console.log(json === true ? JSON.stringify(made, undefined, 2) : `job ${made.job} is made again on ${made.node}`);
     });
 }

@@ -60,12 +60,12 @@ function explain(directory: string, text: string, { uuid, clientId, relay, circu
   const cardInUse = (node: Node) => cards.inUse(node);
   const question: DhcpQuestion = {
     mac: mac(text),
-    ...(uuid === undefined ? {} : { uuid }),
-    ...(clientId === undefined ? {} : { clientId }),
-    ...(relay === undefined ? {} : { relay }),
-    ...(circuit === undefined ? {} : { circuitId: circuit }),
-    ...(remote === undefined ? {} : { remoteId: remote }),
-    ...(arch === undefined ? {} : { firmware: arch }),
+    uuid,
+    clientId,
+    relay,
+    circuitId: circuit,
+    remoteId: remote,
+    firmware: arch,
   };
   const plan = (node: Node): BootPlan | undefined =>
     bootPlan(farm, node, {

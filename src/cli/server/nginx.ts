@@ -44,7 +44,7 @@ function configuration(farm: Farm, directory: string, backend: number): string {
     backend,
     secret: proxySecret(readKey(directory)),
     directory,
-    ...(tls === undefined ? {} : { tls }),
+    tls,
   });
 }
 

@@ -1,6 +1,6 @@
 // farm page: opens the page on this machine, and makes and takes back its logins.
 import { once } from 'node:events';
-import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { userInfo } from 'node:os';
 import { pipeline } from 'node:stream';
 import { Command } from 'commander';

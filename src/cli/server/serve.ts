@@ -45,7 +45,7 @@ export function serveCommand(): Command {
       const server = await startFarmServer({
         directory,
         only: options.only,
-        ...(options.behindNginx === undefined ? {} : { behindProxy: options.behindNginx }),
+        behindProxy: options.behindNginx,
         builtinOverlay,
         programFiles: programFiles(),
         scriptTemplate: scriptTemplate(),

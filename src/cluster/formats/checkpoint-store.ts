@@ -70,7 +70,9 @@ export function openStore(ready: () => Promise<string>) {
   const keys = async (): Promise<readonly string[]> => (await namesIn(await ready())).filter(isJobId);
 
   return {
-    ...{ keys, checkpoints, current },
+    keys,
+    checkpoints,
+    current,
     /** Returns the newest checkpoint of a job. Throws `FarmError` `checkpoint.none`. */
     async newest(spec: JobSpec): Promise<Kept> {
       const [newest] = await checkpoints(keyOf(spec));

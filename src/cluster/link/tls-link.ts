@@ -78,7 +78,8 @@ export async function startLink(options: LinkOptions): Promise<RunningLink> {
   const identities = new WeakMap<object, number>();
   const suites = tlsSuites(prefersChacha);
   const secure = createTlsServer({
-    ...{ ...tls, ...suites },
+    ...tls,
+    ...suites,
     handshakeTimeout: patience,
     pskCallback(socket: TLSSocket, text: string) {
       const identity = parseIdentity(text);
@@ -166,9 +167,11 @@ export async function startLink(options: LinkOptions): Promise<RunningLink> {
     if (address === undefined || isIP(address) === 0) throw down('the map does not have it');
     const [key] = keys();
     const credentials: PSKCallbackNegotation = { psk: linkKey(key), identity: formatIdentity({ from: self.id, to: node, key: keyName(key) }) };
-    const port = options.port ?? defaultLinkPort;
+    const tcp = { host: address, port: options.port ?? defaultLinkPort, localAddress: self.address };
     const socket = connectTls({
-      ...{ ...tls, ciphers: suites.ciphers, host: address, port, localAddress: self.address },
+      ...tls,
+      ciphers: suites.ciphers,
+      ...tcp,
       pskCallback: () => credentials,
       checkServerIdentity: () => undefined, // the other side has no certificate: it proves itself by its key
     });
@@ -193,7 +196,10 @@ export async function startLink(options: LinkOptions): Promise<RunningLink> {
     answer,
     close: closeCalls,
   } = calls({
-    ...{ open, serve, patience, addressOf: (node) => options.map().addresses.get(node) },
+    open,
+    serve,
+    patience,
+    addressOf: (node) => options.map().addresses.get(node),
     fault: (name, error) => log('error', 'link.fault', { call: name, error: sentence(error) }),
   });
   return {

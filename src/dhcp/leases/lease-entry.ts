@@ -6,8 +6,8 @@ export interface LeaseLine {
   readonly lease: Ipv4;
   readonly net: string;
   readonly key: string;
-  readonly mac?: Mac;
-  readonly host?: string;
+  readonly mac?: Mac | undefined;
+  readonly host?: string | undefined;
   readonly at: number;
   /** End of the lease; null for a lease without end. */
   readonly end: number | null;
@@ -45,7 +45,7 @@ export function parseLeaseEntry(value: unknown): LeaseEntry | undefined {
     lease,
     net,
     key,
-    ...(macAddress === undefined ? {} : { mac: macAddress }),
+    mac: macAddress,
     ...(typeof host === 'string' ? { host } : {}),
     at,
     end,

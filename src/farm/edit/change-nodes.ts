@@ -2,7 +2,7 @@
 import { existsSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
-import { parseFarm } from '../config/config.ts';
+import { InvalidConfigError, parseFarm } from '../config/config.ts';
 import { backupHolder, privateDirectory, uploadDirectory } from '../config/directory.ts';
 import { ambiguousName } from '../config/doubts.ts';
 import type { Farm, Node } from '../config/farm.ts';
@@ -11,7 +11,6 @@ import { isServed } from './ask-server.ts';
 import { lockHolder } from './config-lock.ts';
 import { type EditedConfig, editConfig } from './edit-config.ts';
 import { changeNodes, type NodeChange, removeNodes, renameNodes } from './nodes-text.ts';
-import { InvalidConfigError } from '../config/config.ts';
 
 /** A change of nodes: new values by key, where undefined removes the key, and tags to add and to remove. */
 export interface WantedChange {
@@ -131,11 +130,6 @@ async function edit(directory: string, dryRun: boolean, change: (text: string, f
   } catch (error) {
     if (!(error instanceof InvalidConfigError)) throw error;
     // Lines and columns are left out: they are those of a text that is not on disk.
-    throw new FarmError(
-      'node.value',
-      error.withoutPositions,
-      'nothing was changed; docs/reference/farm.yaml.md describes every key',
-      error,
-    );
+    throw new FarmError('node.value', error.withoutPositions, 'nothing was changed; docs/reference/farm.yaml.md describes every key', error);
   }
 }

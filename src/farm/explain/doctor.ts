@@ -220,7 +220,7 @@ export function overlayFindings(faults: readonly OverlayFault[]): readonly Findi
     check: 'overlays',
     state: 'warn',
     says: `${error}: nodes get ${kept}`,
-    ...(hint === undefined ? {} : { remedy: hint }),
+    remedy: hint,
   }));
 }
 
@@ -246,7 +246,7 @@ function neighbours({ nodes: all }: Farm, { mostNeighbours }: ServerFacts): read
 function serverUsers({ usersFromServer: wanted }: Farm, { serverAccounts: fact }: ServerFacts): readonly Finding[] {
   if (wanted === undefined || fact === undefined) return [];
   const check = 'users of this server';
-  if (fact.kind === 'failed') return [{ check, state: 'bad', says: fact.why, ...(fact.remedy === undefined ? {} : { remedy: fact.remedy }) }];
+  if (fact.kind === 'failed') return [{ check, state: 'bad', says: fact.why, remedy: fact.remedy }];
   const { users, warnings } = fact;
   if (users.length === 0) {
     const remedy = 'correct `uids` of `users_from_server`: getent passwd lists accounts, but those of LDAP and NIS are not taken';

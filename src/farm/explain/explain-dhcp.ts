@@ -15,7 +15,7 @@ import { bootKinds, bootRows, optionRows, type WhyBoot, type WhyOption } from '.
 /** A machine as a person describes it. Without a relay the machine is taken to be in its own network, or in the first on a card of this server. */
 export interface DhcpQuestion extends Omit<DiscoveringMachine, 'subnet'> {
   /** Firmware whose boot files are asked for; absent: every kind. */
-  readonly firmware?: DiscoveringFirmware;
+  readonly firmware?: DiscoveringFirmware | undefined;
 }
 
 /** Everything that the server's rules look at. */
@@ -37,8 +37,8 @@ export interface WhyStep {
 export interface DhcpWhy {
   /** Outcome. `node`: a fixed address; `lease`: an address of the dynamic range; `register`: the machine becomes a node; `silence`: no answer. */
   readonly verdict: 'node' | 'lease' | 'register' | 'silence';
-  readonly node?: string;
-  readonly network?: string;
+  readonly node?: string | undefined;
+  readonly network?: string | undefined;
   /** Address of the node, or the one that the machine would be offered now. */
   readonly address?: Ipv4;
   /** Seconds of the lease; null for a lease without end. */
@@ -60,8 +60,8 @@ export function explainDhcp(asked: AskedFarm, question: DhcpQuestion): DhcpWhy {
   const decisive = answers.find(({ answer }) => answer.kind === 'reply')?.answer ?? ask(question.firmware ?? 'bios', 'rom');
   const { event, reason, host } = decisive.exchange;
   const common = {
-    ...(node === undefined ? {} : { node: node.name }),
-    ...(network === undefined ? {} : { network: network.name }),
+    node: node?.name,
+    network: network?.name,
     steps: [
       { about: 'network', says } as const,
       ...identitySteps(registry, question, recognised?.by),

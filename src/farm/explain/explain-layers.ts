@@ -15,7 +15,7 @@ export interface WhyVersion {
   /** The path in the layer, as it is stored there, tags included. */
   readonly stored: string;
   /** The template or file of which a version in an overlay was made. */
-  readonly from?: string;
+  readonly from?: string | undefined;
   /** `lost` if the version is for this node, but another one goes first; `other` if it is not for this node. */
   readonly verdict: 'taken' | 'lost' | 'other';
   readonly says: string;
@@ -25,7 +25,7 @@ export interface WhyVersion {
 export interface WhyObject {
   readonly layer: LayerName;
   readonly stored: string;
-  readonly from?: string;
+  readonly from?: string | undefined;
   readonly kind: Kind;
   /** Permission bits. */
   readonly mode: number;
@@ -34,7 +34,7 @@ export interface WhyObject {
   /** The size in bytes. */
   readonly size: number;
   /** Path of the server's file that has the content; undefined if the content was rendered, or there is none. */
-  readonly at?: string;
+  readonly at?: string | undefined;
 }
 
 /** An object on the way to a path, with a way to look into it. */
@@ -84,7 +84,7 @@ function placeOf(layers: Layers, id: ObjectId, stored: string, seen: string): La
   const at = contentPath(layers, own, below);
   const object = { layer, stored: shown(below === undefined ? seen : stored), kind, mode, uid, gid, size };
   return {
-    object: { ...object, ...(from === undefined ? {} : { from }), ...(at === undefined ? {} : { at }) },
+    object: { ...object, from, at },
     target,
     find: (name) => findIn(layers, id, stored, seen, name),
   };
@@ -146,7 +146,7 @@ function version(
 ): WhyVersion {
   const id = entry?.id ?? 0;
   const from = base.object(id)?.origin;
-  const common = { layer: layerOf(id), stored: shown(stored), ...(from === undefined ? {} : { from }) };
+  const common = { layer: layerOf(id), stored: shown(stored), from };
   const rank = rankText(entry?.name ?? '', client);
   if (rank === undefined) return { ...common, verdict: 'other', says: 'not for this node' };
   const isPlain = isOnly && !isHiddenName(entry?.name ?? '');

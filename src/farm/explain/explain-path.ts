@@ -10,7 +10,7 @@ export interface WhyComponent {
   readonly object?: WhyObject;
   /** The target of a symlink. */
   readonly target?: string;
-  readonly says?: string;
+  readonly says?: string | undefined;
 }
 
 export interface PathWhy {
@@ -90,7 +90,7 @@ class Walk {
     const at = join(path, name);
     const crossed = this.crossing(at);
     const found: LayerLookup & { readonly says?: string } = crossed === undefined ? place.find(name) : { versions: [], ...crossed };
-    const component = { path: `/${shown(at)}`, versions: found.versions, ...(found.says === undefined ? {} : { says: found.says }) };
+    const component = { path: `/${shown(at)}`, versions: found.versions, says: found.says };
     if (found.place === undefined) {
       this.components.push(component);
       return `${component.path}: ${found.missing ?? 'it is not there'}`;

@@ -20,7 +20,7 @@ export interface WhyOption {
   /** Reason why the answer does not hold the option although farm.yaml has it; absent if the answer holds it. */
   readonly missing?: string;
   /** Reason why UEFI firmware would drop a reply with this option; replies to UEFI firmware go without it then. */
-  readonly notForUefi?: string;
+  readonly notForUefi?: string | undefined;
 }
 
 export interface WhyBoot {
@@ -63,7 +63,7 @@ export function optionRows(farm: Farm, network: Network, node: Node | undefined,
         value: valueText(code, value),
         from,
         always: custom?.always ?? false,
-        ...(fault === undefined ? {} : { notForUefi: fault }),
+        notForUefi: fault,
       };
       if (sent !== undefined) return [row];
       const isTooLong = reply.exchange.omitted?.includes(code) === true;

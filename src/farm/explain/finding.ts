@@ -5,5 +5,5 @@ export interface Finding {
   /** `bad` if nodes will not boot, `warn` if they may not boot or something else will go wrong. */
   readonly state: 'ok' | 'warn' | 'bad';
   readonly says: string;
-  readonly remedy?: string;
+  readonly remedy?: string | undefined;
 }

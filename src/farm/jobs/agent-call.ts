@@ -29,8 +29,10 @@ export async function askAgent(
   port = defaultLinkPort,
 ): Promise<unknown> {
   const credentials = { psk: linkKey(key), identity: formatIdentity({ from: serverId, to: node.id, key: keyName(key) }) };
+  const tcp = { host: node.address, port, localAddress: node.network.server };
   const socket = connect({
-    ...{ ...tls, host: node.address, port, localAddress: node.network.server },
+    ...tls,
+    ...tcp,
     pskCallback: () => credentials,
     checkServerIdentity: () => undefined, // the agent has no certificate: it has the key
   });

@@ -112,7 +112,10 @@ function readLeft(value: unknown): JobLeft {
     checkpoint: perhaps(from, 'checkpoint', (job, name) => readMade(job.get(name))),
   };
   return {
-    ...{ id: text(from, 'id'), home: whole(from, 'home'), uid: whole(from, 'uid'), args: texts(from, 'args', all, all) },
+    id: text(from, 'id'),
+    home: whole(from, 'home'),
+    uid: whole(from, 'uid'),
+    args: texts(from, 'args', all, all),
     state: oneOf(from, 'state', ['lost', 'silent', 'ended']),
     ...present(optional),
   };
@@ -135,7 +138,7 @@ export function readJobKilled(value: unknown): JobKilled {
 export type JobOrder =
   | { readonly ask: 'list' }
   | { readonly ask: 'checkpoint'; readonly job: string }
-  | { readonly ask: 'restart'; readonly job: string; readonly node?: string }
+  | { readonly ask: 'restart'; readonly job: string; readonly node?: string | undefined }
   | { readonly ask: 'kill'; readonly job: string; readonly signal: string };
 
 function readJobOrder(value: unknown): JobOrder {
@@ -146,7 +149,7 @@ function readJobOrder(value: unknown): JobOrder {
   if (ask === 'checkpoint') return { ask, job };
   if (ask === 'kill') return { ask, job, signal: text(from, 'signal') };
   const node = perhaps(from, 'node', text);
-  return { ask, job, ...(node === undefined ? {} : { node }) };
+  return { ask, job, node };
 }
 
 export interface JobsOptions {
@@ -279,7 +282,11 @@ async function leftOf(farm: Farm, listed: ReadonlySet<string>, quiet: ReadonlySe
     const { home = Number(key.split('-')[0]), uid = 0, args = [], id = key }: Partial<JobSpec> = spec ?? end?.spec ?? {};
     const state = end !== undefined && end.status !== undefined ? 'ended' : quiet.has(home) ? 'silent' : 'lost';
     left.push({
-      ...{ id, home, uid, args, state },
+      id,
+      home,
+      uid,
+      args,
+      state,
       ...originOf(id, key),
       ...(end?.status === undefined ? {} : { status: end.status }),
       ...(end === undefined ? {} : { output: end.output }),

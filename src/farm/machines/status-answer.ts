@@ -9,8 +9,18 @@ import type { AgentSummary, FarmStatus, NodeStatus, Stranger } from './status.ts
 type Each<Word extends string> = { readonly [Name in Word]: Name };
 
 const stages: Each<NodeStatus['stage']> = {
-  ...{ off: 'off', silent: 'silent', seen: 'seen', dhcp: 'dhcp', loader: 'loader', menu: 'menu', kernel: 'kernel', root: 'root' },
-  ...{ agent: 'agent', up: 'up', leaving: 'leaving', failed: 'failed' },
+  off: 'off',
+  silent: 'silent',
+  seen: 'seen',
+  dhcp: 'dhcp',
+  loader: 'loader',
+  menu: 'menu',
+  kernel: 'kernel',
+  root: 'root',
+  agent: 'agent',
+  up: 'up',
+  leaving: 'leaving',
+  failed: 'failed',
 };
 const memberStates: Each<MemberState> = { unknown: 'unknown', alive: 'alive', suspect: 'suspect', dead: 'dead', left: 'left' };
 
@@ -29,10 +39,17 @@ export function readStatus(value: unknown): FarmStatus {
 function readNode(value: unknown): NodeStatus {
   const from = fields(value, 'a node');
   return {
-    ...{ name: text(from, 'name'), id: whole(from, 'id'), mac: perhaps(from, 'mac', text), address: text(from, 'address') },
-    ...{ stage: oneOf(from, 'stage', Object.values(stages)), detail: perhaps(from, 'detail', text) },
-    ...{ since: perhaps(from, 'since', amount), lastSeen: perhaps(from, 'lastSeen', amount), bootedAt: perhaps(from, 'bootedAt', amount) },
-    ...{ agent: perhaps(from, 'agent', readAgent), cluster: perhaps(from, 'cluster', readWord) },
+    name: text(from, 'name'),
+    id: whole(from, 'id'),
+    mac: perhaps(from, 'mac', text),
+    address: text(from, 'address'),
+    stage: oneOf(from, 'stage', Object.values(stages)),
+    detail: perhaps(from, 'detail', text),
+    since: perhaps(from, 'since', amount),
+    lastSeen: perhaps(from, 'lastSeen', amount),
+    bootedAt: perhaps(from, 'bootedAt', amount),
+    agent: perhaps(from, 'agent', readAgent),
+    cluster: perhaps(from, 'cluster', readWord),
     ...present({ reached: perhaps(from, 'reached', readReached) }),
   };
 }
@@ -47,9 +64,14 @@ function readAgent(node: Fields, name: string): AgentSummary {
   const [memory, counts] = [fields(from.get('memory'), 'memory'), fields(from.get('counts'), 'counts')];
   const count = (state: MemberState) => whole(counts, state);
   return {
-    ...{ hostname: text(from, 'hostname'), id: whole(from, 'id'), load: amount(from, 'load'), cpus: whole(from, 'cpus') },
+    hostname: text(from, 'hostname'),
+    id: whole(from, 'id'),
+    load: amount(from, 'load'),
+    cpus: whole(from, 'cpus'),
     memory: { total: amount(memory, 'total'), available: amount(memory, 'available') },
-    ...{ uptime: amount(from, 'uptime'), system: text(from, 'system'), version: text(from, 'version') },
+    uptime: amount(from, 'uptime'),
+    system: text(from, 'system'),
+    version: text(from, 'version'),
     counts: { unknown: count('unknown'), alive: count('alive'), suspect: count('suspect'), dead: count('dead'), left: count('left') },
     ...present({ takesJobs: perhaps(from, 'takesJobs', flag), linkSpeed: perhaps(from, 'linkSpeed', whole) }),
     ...present({ hardware: perhaps(from, 'hardware', (all, key) => readHardware(all.get(key))), loggedIn: perhaps(from, 'loggedIn', whole) }),

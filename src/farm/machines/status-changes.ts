@@ -4,7 +4,7 @@ import type { FarmStatus, NodeStatus } from './status.ts';
 export interface StatusChange {
   readonly node: string;
   /** The stage before; undefined for the first state. */
-  readonly from?: NodeStatus['stage'];
+  readonly from?: NodeStatus['stage'] | undefined;
   readonly stage: NodeStatus['stage'] | 'gone' | 'unknown';
   readonly detail?: string;
 }
@@ -23,7 +23,7 @@ export function statusChanges(before: FarmStatus | undefined, after: FarmStatus)
 
 function changeOf(before: NodeStatus | undefined, { name, stage, detail }: NodeStatus): readonly StatusChange[] {
   if (before?.stage === stage && before.detail === detail) return [];
-  return [{ node: name, ...(before === undefined ? {} : { from: before.stage }), stage, ...detailed(detail) }];
+  return [{ node: name, from: before?.stage, stage, ...detailed(detail) }];
 }
 
 function detailed(detail: string | undefined): Pick<StatusChange, 'detail'> {

@@ -87,7 +87,7 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
       suite: suiteOf(rootDirectory, files),
       epoch,
       kernel: boot.kernel,
-      ...(origin === undefined ? {} : { origin }),
+      origin,
       root: { paths: entries.length, bytes: root.bytes },
       initramfs: boot.initramfs,
       packages,

@@ -5,7 +5,7 @@ import type { Descriptor, Index, Platform, SavedImages } from './documents.ts';
 /** Reads a platform: `linux/amd64`, `linux/arm/v7`. Throws `FarmError` `image.platform`. */
 export function parsePlatform(text: string): Platform {
   const [os, architecture, variant, ...more] = text.split('/');
-  if (os && architecture && variant !== '' && more.length === 0) return { os, architecture, ...(variant === undefined ? {} : { variant }) };
+  if (os && architecture && variant !== '' && more.length === 0) return { os, architecture, variant };
   throw new FarmError('image.platform', `${JSON.stringify(text)} is no platform`, 'write OS/ARCHITECTURE, e.g. linux/amd64');
 }
 

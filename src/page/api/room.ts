@@ -13,7 +13,11 @@ const findings = z.array(troubleShape);
 export const roomOperations: readonly Operation[] = [
   reading({ path: '/room', summary: 'Machines, strangers, troubles and jobs', isOpen: true, answer: roomShape }, (call) => roomJson(audienceOf(call).room())),
   {
-    ...{ method: 'GET', path: '/events', isOpen: true, answer: 'events', run: async (call) => events(call) },
+    method: 'GET',
+    path: '/events',
+    isOpen: true,
+    answer: 'events',
+    run: async (call) => events(call),
     summary: 'The event `room` once, then each second `change`: the items that have changed, and null for those that are gone',
   },
   reading({ path: '/history', summary: 'The last hour of the whole farm', answer: historyShape }, ({ api }) => api.lastHour.ofFarm()),

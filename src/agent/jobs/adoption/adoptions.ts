@@ -205,8 +205,20 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
       const { first, memory, obstacles: seen } = look;
       const obstacles = seen.length === 0 && one.failure !== undefined ? [one.failure] : seen;
       return {
-        ...{ pid, uid: uidOf(first), command: first.name.replace(/[^\x20-\x7e]/g, '?'), node: self, atHome: true, moves: 0, goingTo: undefined, saved: [] },
-        ...{ locked: locks.has(pid), cpu: computing.get(pid)?.cpu ?? 0, memory, used: stat.ticks * 10, obstacles, isPlain: true },
+        pid,
+        uid: uidOf(first),
+        command: first.name.replace(/[^\x20-\x7e]/g, '?'),
+        node: self,
+        atHome: true,
+        moves: 0,
+        goingTo: undefined,
+        saved: [],
+        locked: locks.has(pid),
+        cpu: computing.get(pid)?.cpu ?? 0,
+        memory,
+        used: stat.ticks * 10,
+        obstacles,
+        isPlain: true,
         holds: seen.length > 0 ? [] : holdsOf(first, one),
         asked: one.adopting !== undefined ? 'moving' : one.failure === undefined ? '' : `failed: ${one.failure.message}`,
       };

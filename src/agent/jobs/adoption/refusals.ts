@@ -51,7 +51,14 @@ export function refusalsOf(tree: readonly PlainProcess[], agent: PlainProcess): 
 /** Returns the reasons that hold for jobs too. `maps`: files that the first process has in its memory. */
 function ofEveryJob(tree: readonly PlainProcess[], maps: readonly string[]): readonly Obstacle[] {
   const processes = tree.map(({ pid, name, policy, status, descriptors }) => ({
-    ...{ pid, name, policy, maps, locked: 0, lockLimit: undefined, tracer: Number(status.get('TracerPid') ?? 0), namespaces: [] },
+    pid,
+    name,
+    policy,
+    maps,
+    locked: 0,
+    lockLimit: undefined,
+    tracer: Number(status.get('TracerPid') ?? 0),
+    namespaces: [],
     files: descriptors.filter((each) => !isTerminal(each) && each.fd > 2).map(({ link }) => ({ path: link })),
   }));
   return obstaclesOf({ processes, sockets: new Map(), namespaces: [] });

@@ -59,7 +59,8 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     underWay: () => driver.underWay(),
   };
   const driver: MigrationDriver = new MigrationDriver(node, hosting, {
-    ...{ incarnation: options.incarnation, fault: options.fault },
+    incarnation: options.incarnation,
+    fault: options.fault,
     verdict: (from, offered) => (ended ? 'late' : admit(scene.own(), scene.jobs(), scene.underWay(), from, offered)),
     onMoved({ plain, total }) {
       learned = { rates: ratesAfter(rates(), { bytes: plain, total }), at: now() };

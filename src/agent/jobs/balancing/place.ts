@@ -31,8 +31,20 @@ export function placer({ self, now }: Pick<ThisNode, 'self' | 'now'>, scene: Sce
     placed = placed.filter(({ job }) => now() - job.since < unseen && !here.some((each) => each.id === job.id));
     const starting = placed.filter(({ node }) => node === self).map(({ job }) => job);
     const job: Job = {
-      ...{ id, home: self, cpu: 1, memory: 0, dirtyRate: 0, traffic: { node: self, ratio: 0 }, used: 0, since: now(), moves: 0, left: [] },
-      ...{ locked: false, cantMove: [], recalled: false, allowed: wishes.allowed === undefined ? undefined : new Set(wishes.allowed) },
+      id,
+      home: self,
+      cpu: 1,
+      memory: 0,
+      dirtyRate: 0,
+      traffic: { node: self, ratio: 0 },
+      used: 0,
+      since: now(),
+      moves: 0,
+      left: [],
+      locked: false,
+      cantMove: [],
+      recalled: false,
+      allowed: wishes.allowed === undefined ? undefined : new Set(wishes.allowed),
     };
     const [node = self] = places(scene.own(), [...here, ...starting], job, scene.views().map(withPlaced), nothingUnderWay, now());
     placed = [...placed, { job, node }];

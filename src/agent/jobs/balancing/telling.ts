@@ -66,7 +66,14 @@ function newsOf(hosted: Hosted, thinks: string, now: number): JobNews {
   const { job, moves, goingTo, cpu, memory, wishes, obstacles, attempts, failure } = hosted;
   const messages = new Set(obstacles.map(({ message }) => message));
   return {
-    ...{ id: job.spec.id, moves, goingTo, cpu: Math.round(cpu * 1000) / 1000, memory, used: hosted.usedBefore + hosted.usedHere, wishes, attempts },
+    id: job.spec.id,
+    moves,
+    goingTo,
+    cpu: Math.round(cpu * 1000) / 1000,
+    memory,
+    used: hosted.usedBefore + hosted.usedHere,
+    wishes,
+    attempts,
     failure: failure?.slice(0, sentenceMax),
     unsaved: hosted.checkpoint.failure?.slice(0, sentenceMax),
     life: job.spec.life ?? 0,

@@ -84,8 +84,18 @@ export function readCaller(pid: number, texts: ProcessTexts, own: Pick<ProcessTe
   checkWalls(uid, status, texts.namespaces, fields(own.status), own.namespaces);
   const environment = texts.environ.split('\0').filter((entry) => entry.includes('='));
   return {
-    ...{ pid, start, name, args: args.map(decoded), uid, gid, groups: ids('Groups'), niceness, limits: readLimits(texts.limits) },
-    ...{ umask: Number.parseInt(status.get('Umask') ?? '0022', 8), environment: environment.map(decoded), directory: decoded(texts.cwd) },
+    pid,
+    start,
+    name,
+    args: args.map(decoded),
+    uid,
+    gid,
+    groups: ids('Groups'),
+    niceness,
+    limits: readLimits(texts.limits),
+    umask: Number.parseInt(status.get('Umask') ?? '0022', 8),
+    environment: environment.map(decoded),
+    directory: decoded(texts.cwd),
     fault: foreign('argument', args) ?? foreign('working directory', [texts.cwd]) ?? foreign('variable', environment),
   };
 }

@@ -69,7 +69,9 @@ export function followJobs({ self, link, now, after, log }: ThisNode, table: Hom
   }
 
   return {
-    ...{ request, recall, abroad },
+    request,
+    recall,
+    abroad,
     /** Returns the fate of the user's last request for a move, as the file `asked` of the job has it. */
     asked: (job: HomeJob): string => outcome(job.request, job.node, job.news, now()),
     lock(id: JobId, locked: boolean): void {

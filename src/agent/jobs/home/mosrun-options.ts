@@ -59,8 +59,20 @@ interface Said {
  * of a process' statistics at execve and fork: a job is a whole process tree, and has one.
  */
 const flags: Readonly<Record<string, Partial<Said>>> = {
-  ...{ F: { force: true }, l: { lock: false }, L: { lock: true }, k: { lock: false }, c: { hint: 'cpu' }, i: { hint: 'io' }, z: { named: true } },
-  ...{ n: { keep: keeps.n }, s: { keep: keeps.s }, f: { keep: keeps.f }, e: {}, E: {}, r: {}, R: {} },
+  F: { force: true },
+  l: { lock: false },
+  L: { lock: true },
+  k: { lock: false },
+  c: { hint: 'cpu' },
+  i: { hint: 'io' },
+  z: { named: true },
+  n: { keep: keeps.n },
+  s: { keep: keeps.s },
+  f: { keep: keeps.f },
+  e: {},
+  E: {},
+  r: {},
+  R: {},
 };
 
 const valued: Readonly<Record<string, (said: Said, value: string) => void>> = {

@@ -70,10 +70,28 @@ export interface Hosted {
 export function hostedFrom(job: RunningJob, attached: Attached, luggage: Luggage, now: number): Hosted {
   const { moves, used, cpu, dirtyRate, calls = 0, left, wishes, recalled } = luggage;
   return {
-    ...{ job, attached, since: now, usedBefore: used, usedHere: 0, waitedHere: 0, memory: 0, processes: 1, cpu, dirtyRate, calls, moves, wishes, recalled },
+    job,
+    attached,
+    since: now,
+    usedBefore: used,
+    usedHere: 0,
+    waitedHere: 0,
+    memory: 0,
+    processes: 1,
+    cpu,
+    dirtyRate,
+    calls,
+    moves,
+    wishes,
+    recalled,
     left: left.map(({ node, ago }) => ({ node, at: now - ago })),
     samples: moves === 0 ? 1 : samplesFull,
-    ...{ obstacles: [], obstaclesAt: Number.NEGATIVE_INFINITY, attempts: 0, failures: 0, restUntil: 0, heardAt: now },
+    obstacles: [],
+    obstaclesAt: Number.NEGATIVE_INFINITY,
+    attempts: 0,
+    failures: 0,
+    restUntil: 0,
+    heardAt: now,
     checkpoint: { lastAt: now - (luggage.checkpointed ?? 0), isBusy: false },
   };
 }
@@ -137,7 +155,16 @@ export function ruleJob(hosted: Hosted, now: number): Job {
   const { job, cpu, memory, dirtyRate, calls, since, moves, left, wishes, recalled } = hosted;
   const { id, home } = job.spec;
   return {
-    ...{ id, home, cpu, memory, dirtyRate, since, moves, left, recalled, locked: wishes.locked },
+    id,
+    home,
+    cpu,
+    memory,
+    dirtyRate,
+    since,
+    moves,
+    left,
+    recalled,
+    locked: wishes.locked,
     traffic: { node: home, ratio: wishes.hint === 'cpu' ? hinted.cpu : Math.max(calls, wishes.hint === 'io' ? hinted.io : 0) },
     used: hosted.usedBefore + hosted.usedHere,
     cantMove: [...hosted.obstacles.map(({ message }) => message), ...resting(hosted, now)],

@@ -127,7 +127,18 @@ export function hostJobs({ self, link, versions, now, log }: ThisNode, engine: J
   });
 
   return {
-    ...{ engine, changed, take, forget, expecting, admit, ofHome, start, attached, holds, discard, leave },
+    engine,
+    changed,
+    take,
+    forget,
+    expecting,
+    admit,
+    ofHome,
+    start,
+    attached,
+    holds,
+    discard,
+    leave,
     jobs: jobs as ReadonlyMap<JobId, Hosted>,
     /** Returns the jobs here that have another home. */
     guests: (): readonly Hosted[] => [...jobs.values()].filter(({ job }) => job.spec.home !== self),

@@ -59,7 +59,8 @@ export class MigrationDriver {
       (event) => this.apply(event),
     );
     this.incoming = takeIncoming(node, hosting, {
-      ...{ background: this.background, fault: this.fault },
+      background: this.background,
+      fault: this.fault,
       isGranted: (from, move, job) => {
         const known = this.moves.incoming.get(from);
         return known?.state === 'granted' && known.move.serial === move.serial && known.move.incarnation === move.incarnation && known.offered.job.id === job;

@@ -47,7 +47,9 @@ export function takeIncoming({ link, log }: ThisNode, hosting: Hosting, { backgr
     if (!isGranted(from, header.move, id) || hosting.jobs.has(id)) throw new FarmError('move.unknown', 'no such move was agreed on');
     report(from, 'begun');
     const arrival: IncomingMigration = new IncomingMigration(header, stream, {
-      ...{ engine: hosting.engine, fault, after: background.cleared(id) },
+      engine: hosting.engine,
+      fault,
+      after: background.cleared(id),
       onOver: (why) => (arrivals.get(from) === arrival ? report(from, why === undefined ? 'complete' : 'broken', why) : undefined),
     });
     arrivals.set(from, arrival);

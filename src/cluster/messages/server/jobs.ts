@@ -87,7 +87,7 @@ export function readJobState(from: Fields, name: string): JobState {
 export interface JobListed {
   readonly id: JobId;
   /** The job's first id, if it was restored for another home; the program still finds this one in FARM_JOB. */
-  readonly origin?: JobId;
+  readonly origin?: JobId | undefined;
   /** The ids of the job's home and of the node where it runs. */
   readonly home: number;
   readonly node: number;
@@ -106,17 +106,17 @@ export interface JobListed {
   /** Processor time that the job has used, in milliseconds. */
   readonly used: number;
   readonly moves: number;
-  readonly goingTo?: number;
+  readonly goingTo?: number | undefined;
   readonly locked: boolean;
   /** Times at which the job began and came to its node, in milliseconds since the epoch. */
   readonly began: number;
   readonly since: number;
   /** Minutes between two checkpoints (mosrun -A). */
-  readonly every?: number;
+  readonly every?: number | undefined;
   /** The last checkpoint that the home knows of. */
   readonly checkpoint?: Made;
   /** Reason why the last attempt at a checkpoint failed. */
-  readonly unsaved?: string;
+  readonly unsaved?: string | undefined;
   readonly cannotMove: readonly string[];
 }
 
@@ -150,10 +150,22 @@ export function readListed(value: unknown): JobListed {
     unsaved: perhaps(from, 'unsaved', text),
   };
   return {
-    ...{ id: readJobId(from, 'id'), home: readNodeId(from, 'home'), node: readNodeId(from, 'node'), pid: whole(from, 'pid'), uid: whole(from, 'uid') },
-    ...{ command: text(from, 'command'), args: texts(from, 'args', argsTold, argTold), directory: text(from, 'directory') },
-    ...{ state: readJobState(from, 'state'), cpu: amount(from, 'cpu'), memory: amount(from, 'memory'), used: amount(from, 'used') },
-    ...{ moves: whole(from, 'moves'), locked: flag(from, 'locked'), began: whole(from, 'began'), since: whole(from, 'since') },
+    id: readJobId(from, 'id'),
+    home: readNodeId(from, 'home'),
+    node: readNodeId(from, 'node'),
+    pid: whole(from, 'pid'),
+    uid: whole(from, 'uid'),
+    command: text(from, 'command'),
+    args: texts(from, 'args', argsTold, argTold),
+    directory: text(from, 'directory'),
+    state: readJobState(from, 'state'),
+    cpu: amount(from, 'cpu'),
+    memory: amount(from, 'memory'),
+    used: amount(from, 'used'),
+    moves: whole(from, 'moves'),
+    locked: flag(from, 'locked'),
+    began: whole(from, 'began'),
+    since: whole(from, 'since'),
     cannotMove: texts(from, 'cannotMove', reasonsMax),
     ...present(optional),
   };
@@ -165,14 +177,15 @@ export type JobReported = Pick<JobListed, 'id' | 'node' | 'uid' | 'command' | 's
 export function readReported(value: unknown): JobReported {
   const from = fields(value, 'a job');
   return {
-    ...{ id: readJobId(from, 'id'), node: readNodeId(from, 'node'), uid: whole(from, 'uid'), command: text(from, 'command', 64) },
-    ...{
-      state: readJobState(from, 'state'),
-      cpu: amount(from, 'cpu'),
-      memory: amount(from, 'memory'),
-      used: amount(from, 'used'),
-      moves: whole(from, 'moves'),
-    },
+    id: readJobId(from, 'id'),
+    node: readNodeId(from, 'node'),
+    uid: whole(from, 'uid'),
+    command: text(from, 'command', 64),
+    state: readJobState(from, 'state'),
+    cpu: amount(from, 'cpu'),
+    memory: amount(from, 'memory'),
+    used: amount(from, 'used'),
+    moves: whole(from, 'moves'),
     ...present({ goingTo: perhaps(from, 'goingTo', readNodeId) }),
   };
 }
