@@ -8,7 +8,7 @@ import { connect, createServer, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 import { startJobEngine } from '../../src/agent/jobs/criu/engine.ts';
-import { hostJobs } from '../../src/agent/jobs/job/hosting.ts';
+import { Hosting } from '../../src/agent/jobs/job/hosting.ts';
 import type { ThisNode } from '../../src/agent/jobs/job/this-node.ts';
 import type { Attach, Attached } from '../../src/agent/jobs/job/types.ts';
 import type { MoveFigures } from '../../src/agent/jobs/moves/departure.ts';
@@ -62,7 +62,7 @@ const attach: Attach = (job) => {
   job.errors?.resume();
   return silent;
 };
-const hosting = hostJobs(node, engine, attach, () => false);
+const hosting = new Hosting(node, engine, attach, () => false);
 const { jobs } = hosting;
 hosting.onChange((job) => (jobs.get(job)?.failure === undefined ? undefined : moved(undefined)));
 const driver = new MigrationDriver(node, hosting, {

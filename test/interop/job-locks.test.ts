@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type Asked, wholeFile } from '../../src/agent/jobs/locks/holders.ts';
-import { type KeptLocks, keepLocks } from '../../src/agent/jobs/locks/kept-locks.ts';
+import { KeptLocks } from '../../src/agent/jobs/locks/kept-locks.ts';
 import { hasNetwork, openSockets, ownAddress, rootAddressIn } from '../../src/agent/jobs/locks/private-network.ts';
 import { serveLocks } from '../../src/agent/jobs/locks/service.ts';
 import { run } from '../../src/base/processes.ts';
@@ -21,7 +21,7 @@ let locks: KeptLocks;
 let events: string[];
 
 const start = (): KeptLocks =>
-  keepLocks({
+  new KeptLocks({
     ...{ directory, cgroup: directory, log: (_level, event) => events.push(event) },
     locate: async () => ({ path: Buffer.from(file).toString('latin1'), identity, hasOneKindOfLock: false }),
   });

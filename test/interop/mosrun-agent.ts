@@ -4,10 +4,10 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isForegroundStopped, treeStats } from '../../src/agent/jobs/criu/processes.ts';
-import { takeDeputies } from '../../src/agent/jobs/home/deputies.ts';
+import { Deputies } from '../../src/agent/jobs/home/deputies.ts';
 import { openHome } from '../../src/agent/jobs/home/home.ts';
 import { lostFinder } from '../../src/agent/jobs/home/lost.ts';
-import { hostJobs } from '../../src/agent/jobs/job/hosting.ts';
+import { Hosting } from '../../src/agent/jobs/job/hosting.ts';
 import { attacher } from '../../src/agent/jobs/streams/streams.ts';
 import { type Ipv4, ipv4 } from '../../src/base/addresses.ts';
 import type { Log } from '../../src/base/log.ts';
@@ -38,11 +38,14 @@ const node = fakeNode(self, {
 });
 const notHere = () => Promise.reject(new Error('plain processes do not move'));
 const attach = attacher({ link, log, isStopped: async (job) => isForegroundStopped(treeStats(job.pid)) });
-const hosting = hostJobs(node, { ...plainEngine, receive: notHere, restart: notHere }, attach, () => false);
+const hosting = new Hosting(node, { ...plainEngine, receive: notHere, restart: notHere }, attach, () => false);
 answer(link, holdsCall, (_from, { job }) => ({ holds: hosting.holds(job) }));
 const home = openHome(node, join(directory, '../homes'));
-const deputies = takeDeputies(node, home, {
-  ...{ directory, startHere: hosting.start, restore: notHere, ended() {} },
+const deputies = new Deputies(node, home, {
+  directory,
+  startHere: (spec, options) => hosting.start(spec, options),
+  restore: notHere,
+  ended() {},
   facts: () => ({ home: self, hostname: `n${id}`, mounts: [], image: '' }),
   nodes: () => [...addresses].map(([other, address]) => ({ id: other, address, name: `n${other}.farm.lan` })),
   async place() {

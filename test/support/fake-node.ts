@@ -1,7 +1,6 @@
 // A node as the parts that deal with jobs see it, for tests: alone, with a clock that stands, unless the test gives it more.
 
-import type { Hosting } from '../../src/agent/jobs/job/hosting.ts';
-import { hostJobs } from '../../src/agent/jobs/job/hosting.ts';
+import { Hosting } from '../../src/agent/jobs/job/hosting.ts';
 import type { ThisNode } from '../../src/agent/jobs/job/this-node.ts';
 import type { Attach } from '../../src/agent/jobs/job/types.ts';
 import type { Versions } from '../../src/cluster/messages/luggage.ts';
@@ -22,5 +21,5 @@ export function clockOf(timers: VirtualTimers): Pick<ThisNode, 'now' | 'after'> 
 
 /** Returns the real keeper of a node's jobs, with an engine whose jobs only count. */
 export function fakeHosting(node: ThisNode, world: FakeWorld, attach: Attach = fakeAttach): Hosting {
-  return hostJobs(node, new FakeEngine(world, node.self), attach, () => false);
+  return new Hosting(node, new FakeEngine(world, node.self), attach, () => false);
 }

@@ -10,8 +10,7 @@ import type { Following } from '../../src/agent/jobs/home/following.ts';
 import { followJobs } from '../../src/agent/jobs/home/following.ts';
 import { openHome } from '../../src/agent/jobs/home/home.ts';
 import type { HomeTable } from '../../src/agent/jobs/home/home-table.ts';
-import type { Hosting } from '../../src/agent/jobs/job/hosting.ts';
-import { hostJobs } from '../../src/agent/jobs/job/hosting.ts';
+import { Hosting } from '../../src/agent/jobs/job/hosting.ts';
 import type { Known } from '../../src/agent/jobs/job/this-node.ts';
 import { rounds } from '../../src/agent/jobs/job/this-node.ts';
 import type { Fault } from '../../src/agent/jobs/moves/departure.ts';
@@ -64,7 +63,7 @@ export class MovesWorld {
       log: (_level, event) => void this.events.push(event),
     });
     const engine = new FakeEngine(this.world, id);
-    const hosting = hostJobs(node, engine, fakeAttach, () => false);
+    const hosting = new Hosting(node, engine, fakeAttach, () => false);
     const { table } = openHome(node, join(this.directory, String(id)));
     const following = followJobs(node, table);
     rounds(

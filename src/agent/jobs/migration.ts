@@ -37,7 +37,7 @@ import { isForegroundStopped, treeStats } from './criu/processes.ts';
 import { rootsDirectory } from './criu/root.ts';
 import type { GivingWay } from './giving-way.ts';
 import { jobMounts } from './home/caller.ts';
-import { adoptedDirectory, deputiesDirectory, takeDeputies } from './home/deputies.ts';
+import { adoptedDirectory, Deputies, deputiesDirectory } from './home/deputies.ts';
 import { followJobs } from './home/following.ts';
 import { takeFound } from './home/found-jobs.ts';
 import { openHome } from './home/home.ts';
@@ -45,14 +45,14 @@ import { isGone, lostFinder } from './home/lost.ts';
 import { tellNoJobs } from './home/no-jobs.ts';
 import type { HomeFacts } from './home/specification.ts';
 import type { Hosted } from './job/hosted.ts';
-import { hostJobs } from './job/hosting.ts';
+import { Hosting } from './job/hosting.ts';
 import type { ThisNode } from './job/this-node.ts';
 import { rounds } from './job/this-node.ts';
 import type { RootOf } from './job/types.ts';
 import { ownVersions } from './job/versions.ts';
 import { hpcJob, listed, reported } from './job-listing.ts';
 import { sourceOf } from './jobs-source.ts';
-import { type KeptLocksOptions, keepLocks } from './locks/kept-locks.ts';
+import { KeptLocks, type KeptLocksOptions } from './locks/kept-locks.ts';
 import { bootId, locksDirectory, serveLocks } from './locks/service.ts';
 import { moveJob } from './server-jobs.ts';
 import { answerServer } from './server-questions.ts';
@@ -138,16 +138,16 @@ async function start(options: MigrationOptions): Promise<Migration> {
 
   const passLocks: PassLocks = async (to, passing) => void (await link.call(to, passCall.name, withDigits(passing)));
   const engine = await startJobEngine({ log, self, rootOf: options.rootOf, passLocks, isOwn });
-  const locks = keepLocks({ directory: locksDirectory, cgroup: join(engine.places.cgroups, holders), locate: options.locate, log });
+  const locks = new KeptLocks({ directory: locksDirectory, cgroup: join(engine.places.cgroups, holders), locate: options.locate, log });
   serveLocks(node, { locks, boot: bootId(), isGone: (id, heardAt) => id !== self && isGone(node, id, heardAt) });
-  ending.signal.addEventListener('abort', locks.close);
+  ending.signal.addEventListener('abort', () => locks.close());
   const adopting = { engine, deputies: adoptedDirectory(), log };
   await settleAdoptions(adopting);
   const found = await engine.takeOver();
   const home = openHome(node, join(dirname(deputiesDirectory), 'homes'));
   const following = followJobs(node, home.table);
   const attach = attacher({ link, log, isStopped: async (job) => isForegroundStopped(treeStats(job.pid)) });
-  const hosting = hostJobs(node, engine, attach, () => way.flags().block || way.flags().expel);
+  const hosting = new Hosting(node, engine, attach, () => way.flags().block || way.flags().expel);
   takeFound(node, hosting, home.table, found);
   const guests = (): number => hosting.guests().length;
 
@@ -165,9 +165,16 @@ async function start(options: MigrationOptions): Promise<Migration> {
   });
   const { place } = balancer;
   const checkpoints = startCheckpoints(node, hosting, home, { server: options.server, homeLost: options.homeLost, place });
-  let deputies: ReturnType<typeof takeDeputies>;
+  let deputies: Deputies;
   try {
-    deputies = takeDeputies(node, home, { ...checkpoints, directory: deputiesDirectory, facts, nodes, place, startHere: hosting.start });
+    deputies = new Deputies(node, home, {
+      ...checkpoints,
+      directory: deputiesDirectory,
+      facts,
+      nodes,
+      place,
+      startHere: (spec, jobOptions) => hosting.start(spec, jobOptions),
+    });
   } catch (error) {
     ending.abort();
     await Promise.all([balancer.close(), hosting.leave()]);

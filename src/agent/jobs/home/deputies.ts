@@ -32,145 +32,164 @@ export interface DeputiesOptions extends Omit<BeginningOptions, 'table'> {
   readonly ended: (job: HomeJob, status: number) => void;
 }
 
-/** Throws system errors where the directory cannot be made. `stop` takes no more deputies; `leave` leaves the others to the next agent. */
-export function takeDeputies(node: ThisNode, home: Home, options: DeputiesOptions): { stop(): void; leave(): Promise<void> } {
-  const { self, log } = node;
-  const { table } = home;
-  const { directory } = options;
-  const adopted = adoptedDirectory(directory);
-  makeDeputiesDirectory(directory);
-  mkdirSync(adopted, { recursive: true, mode: 0o711 });
+/** The deputies on this node. The constructor throws a system error if their directory cannot be created. */
+export class Deputies {
+  private readonly node: ThisNode;
+  private readonly home: Home;
+  private readonly options: DeputiesOptions;
+  private readonly adoptedPath: string;
   /** The deputies by their pids, which are the names of their directories. */
-  const deputies = new Map<string, Deputy | 'opening'>();
+  private readonly deputies = new Map<string, Deputy | 'opening'>();
   /** Deputies that could not be opened, for want of descriptors for example, and that the log has named. */
-  const unreadable = new Set<string>();
-  let isClosed = false;
+  private readonly unreadable = new Set<string>();
+  private isStopped = false;
+  private readonly stopWatchers: readonly (() => void)[];
 
-  function pathOf(name: string): string {
-    const isEntered = [...table.jobs.values()].some(({ spec }) => spec.adopted && String(spec.deputy) === name);
-    return join(isEntered || existsSync(join(adopted, name)) ? adopted : directory, name);
+  constructor(node: ThisNode, home: Home, options: DeputiesOptions) {
+    this.node = node;
+    this.home = home;
+    this.options = options;
+    this.adoptedPath = adoptedDirectory(options.directory);
+    makeDeputiesDirectory(options.directory);
+    mkdirSync(this.adoptedPath, { recursive: true, mode: 0o711 });
+    for (const id of home.table.known()) {
+      const path = this.pathOf(deputyOf(id));
+      const stat = existsSync(path) ? statOf(Number(deputyOf(id))) : undefined;
+      if (stat !== undefined && isOfSameProcess(id, jobIdOf(node.self, stat))) continue;
+      removeEntry(path);
+      this.abandon(id);
+    }
+    this.stopWatchers = [
+      watchDeputies(
+        options.directory,
+        node.log,
+        (name) => void this.accept(name),
+        () => this.poll(),
+      ),
+      watchDeputies(this.adoptedPath, node.log, (name) => void this.accept(name)),
+    ];
   }
 
-  async function take(name: string): Promise<void> {
-    if (isClosed || deputies.has(name)) return;
-    const path = pathOf(name);
+  /** Stops accepting new deputies. */
+  stop(): void {
+    this.isStopped = true;
+    this.home.stop();
+    for (const end of this.stopWatchers) end();
+  }
+
+  /** Hands the deputies over to the next agent. */
+  async leave(): Promise<void> {
+    await this.home.leave();
+    for (const deputy of this.opened()) await deputy.leave();
+  }
+
+  private pathOf(name: string): string {
+    const isEntered = [...this.home.table.jobs.values()].some(({ spec }) => spec.adopted && String(spec.deputy) === name);
+    return join(isEntered || existsSync(join(this.adoptedPath, name)) ? this.adoptedPath : this.options.directory, name);
+  }
+
+  private async accept(name: string): Promise<void> {
+    if (this.isStopped || this.deputies.has(name)) return;
+    const path = this.pathOf(name);
     /** True if the process is being adopted now, and this directory is one that somebody else has made in its name. */
-    const isFalse = (): boolean => pathOf(name) !== path;
+    const isImpostor = (): boolean => this.pathOf(name) !== path;
     // inotify also tells when a directory is gone.
     if (!existsSync(path)) return;
-    deputies.set(name, 'opening');
+    this.deputies.set(name, 'opening');
     try {
-      await drainedByDeputy(path, () => isClosed || isFalse());
-      if (isClosed) return;
-      const caller = await callerOf(Number(name), dirname(path) === adopted);
-      if (isFalse()) throw new FarmError('job.files', `process ${name} is no mosrun`);
-      const deputy = open(path, caller);
-      deputies.set(name, deputy);
-      unreadable.delete(name);
-      if (deputies.size > deputiesMax) deputy.end(unable, new FarmError('job.many', `this node has ${deputiesMax} jobs already`));
+      await drainedByDeputy(path, () => this.isStopped || isImpostor());
+      if (this.isStopped) return;
+      const caller = await callerOf(Number(name), dirname(path) === this.adoptedPath);
+      if (isImpostor()) throw new FarmError('job.files', `process ${name} is no mosrun`);
+      const deputy = this.open(path, caller);
+      this.deputies.set(name, deputy);
+      this.unreadable.delete(name);
+      if (this.deputies.size > deputiesMax) deputy.end(unable, new FarmError('job.many', `this node has ${deputiesMax} jobs already`));
     } catch (error) {
-      deputies.delete(name);
-      refuse(name, path, error);
+      this.deputies.delete(name);
+      this.refuse(name, path, error);
     }
   }
 
-  function open(path: string, caller: Caller): Deputy {
-    const id = jobIdOf(self, caller);
+  private open(path: string, caller: Caller): Deputy {
+    const id = jobIdOf(this.node.self, caller);
     const deputy = new Deputy(path, caller, {
-      ready(streams, window) {
-        begin(deputy, { id, caller, streams, window }).catch((error: unknown) => {
-          if (isClosed) return; // the job may have begun all the same: the next agent waits for it
+      ready: (streams, window) => {
+        this.begin(deputy, { id, caller, streams, window }).catch((error: unknown) => {
+          if (this.isStopped) return; // the job may have begun all the same: the next agent waits for it
           const known = error instanceof FarmError ? error : new FarmError('job.fault', sentence(error));
-          log('warn', 'job.failed', { job: id, code: known.code, reason: known.message });
+          this.node.log('warn', 'job.failed', { job: id, code: known.code, reason: known.message });
           deputy.end(unable, known);
-          home.drop(id, { status: unable, why: known.message });
+          this.home.drop(id, { status: unable, why: known.message });
         });
       },
-      stopped(isStopped) {
-        if (table.jobs.has(id)) table.change(table.get(id), { state: isStopped ? 'stopped' : 'running' });
+      stopped: (isStopped) => {
+        if (this.home.table.jobs.has(id)) this.home.table.change(this.home.table.get(id), { state: isStopped ? 'stopped' : 'running' });
       },
-      ended({ status, cpuTime }) {
-        log('info', 'job.ended', { job: id, status, cpuTime });
-        finish(id, status);
+      ended: ({ status, cpuTime }) => {
+        this.node.log('info', 'job.ended', { job: id, status, cpuTime });
+        this.finish(id, status);
       },
-      gone() {
-        deputies.delete(String(caller.pid));
-        forsakeAll(String(caller.pid));
+      gone: () => {
+        this.deputies.delete(String(caller.pid));
+        this.abandonAll(String(caller.pid));
       },
-      fault: (reason) => log('warn', 'job.streams', { job: id, reason }),
+      fault: (reason) => this.node.log('warn', 'job.streams', { job: id, reason }),
     });
     return deputy;
   }
 
-  async function begin(deputy: Deputy, fresh: Fresh): Promise<void> {
+  private async begin(deputy: Deputy, fresh: Fresh): Promise<void> {
     const { id, window } = fresh;
-    const last = table.last(id);
+    const last = this.home.table.last(id);
     if (last !== undefined) return deputy.end(last.status, last.why === undefined ? undefined : new FarmError('job.lost', last.why));
-    home.deputies.set(id, deputy);
-    const left = table.left(id);
+    this.home.deputies.set(id, deputy);
+    const left = this.home.table.left(id);
     if (left !== undefined) deputy.streams?.goOn(left);
-    const known = [...table.jobs.keys()].find((old) => isOfSameProcess(old, id));
-    if (known === undefined) await beginJob(node, fresh, { ...options, table }, () => isClosed);
+    const known = [...this.home.table.jobs.keys()].find((old) => isOfSameProcess(old, id));
+    if (known === undefined) await beginJob(this.node, fresh, { ...this.options, table: this.home.table }, () => this.isStopped);
     else if (known !== id) {
-      table.remove(known); // the job's program has run already
-      home.giveUp(id, `this node is number ${self} now, and was another when it began`);
+      this.home.table.remove(known); // the job's program has run already
+      this.home.giveUp(id, `this node is number ${this.node.self} now, and was another when it began`);
     } else if (window !== undefined) deputy.streams?.control({ window }); // the size may have changed while there was no agent
   }
 
-  function finish(id: JobId, status: number): void {
-    const job = table.jobs.get(id);
-    if (job?.checkpoint !== undefined) options.ended(job, status);
-    home.drop(id, { status });
+  private finish(id: JobId, status: number): void {
+    const job = this.home.table.jobs.get(id);
+    if (job?.checkpoint !== undefined) this.options.ended(job, status);
+    this.home.drop(id, { status });
   }
 
   /** Removes a directory without a deputy: it was left over, or is not what it should be. After a shortage the next look, in a second, tries again. */
-  function refuse(name: string, path: string, error: unknown): void {
+  private refuse(name: string, path: string, error: unknown): void {
     if (isShortage(error)) {
-      if (!unreadable.has(name)) log('warn', 'deputy.unreadable', { file: path, reason: sentence(error) });
-      unreadable.add(name);
+      if (!this.unreadable.has(name)) this.node.log('warn', 'deputy.unreadable', { file: path, reason: sentence(error) });
+      this.unreadable.add(name);
       return;
     }
-    log('warn', 'deputy.refused', { file: path, reason: sentence(error) });
-    const isOwn = pathOf(name) === path;
+    this.node.log('warn', 'deputy.refused', { file: path, reason: sentence(error) });
+    const isOwn = this.pathOf(name) === path;
     removeEntry(path);
-    if (isOwn) forsakeAll(name);
+    if (isOwn) this.abandonAll(name);
   }
 
   /** Forgets a job whose deputy has ended unseen. The job hears that nobody waits for it as it connects its streams. */
-  function forsake(id: JobId): void {
-    if (table.jobs.has(id)) log('warn', 'job.forsaken', { job: id });
-    finish(id, lostStatus);
-    table.remove(id); // nobody is left to hear of its end
+  private abandon(id: JobId): void {
+    if (this.home.table.jobs.has(id)) this.node.log('warn', 'job.forsaken', { job: id });
+    this.finish(id, lostStatus);
+    this.home.table.remove(id); // nobody is left to hear of its end
   }
 
   /** Forgets the jobs of a deputy that has ended. A connected job stays known until it has ended, too: the order to end may have a long way. */
-  function forsakeAll(name: string): void {
-    for (const id of table.known()) if (deputyOf(id) === name && !home.deputies.has(id)) forsake(id);
+  private abandonAll(name: string): void {
+    for (const id of this.home.table.known()) if (deputyOf(id) === name && !this.home.deputies.has(id)) this.abandon(id);
   }
 
-  for (const id of table.known()) {
-    const path = pathOf(deputyOf(id));
-    const stat = existsSync(path) ? statOf(Number(deputyOf(id))) : undefined;
-    if (stat !== undefined && isOfSameProcess(id, jobIdOf(self, stat))) continue;
-    removeEntry(path);
-    forsake(id);
+  private opened(): readonly Deputy[] {
+    return [...this.deputies.values()].filter((deputy) => deputy !== 'opening');
   }
 
-  const opened = (): readonly Deputy[] => [...deputies.values()].filter((deputy) => deputy !== 'opening');
-  const look = (): void => {
-    for (const deputy of opened()) deputy.look();
-  };
-  const watches = [watchDeputies(directory, log, (name) => void take(name), look), watchDeputies(adopted, log, (name) => void take(name))];
-
-  return {
-    stop() {
-      isClosed = true;
-      home.stop();
-      for (const end of watches) end();
-    },
-    async leave() {
-      await home.leave();
-      for (const deputy of opened()) await deputy.leave();
-    },
-  };
+  private poll(): void {
+    for (const deputy of this.opened()) deputy.look();
+  }
 }

@@ -37,70 +37,105 @@ export interface KeptLocksOptions {
   readonly log: Log;
 }
 
-/** Each function throws if the keeper or the files cannot be reached, and may then be called again. */
-export interface KeptLocks {
-  act(asked: Asked): Promise<LockOutcome>;
-  /** Notes that the heir of a job on `node` may take the job's locks. */
-  pass(node: number, passing: Passing): Promise<void>;
-  holders(): readonly Holder[];
-  /** Frees all locks of the holders that `isGone` selects. */
-  free(isGone: (holder: Holder) => boolean): Promise<void>;
-  close(): void;
-}
-
 /** Number of moves from this home whose descriptors are remembered for their heirs. */
 const loansMax = 64;
 
-export function keepLocks({ directory, cgroup, locate, log }: KeptLocksOptions): KeptLocks {
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
-  const list = join(directory, 'locks.json');
-  let files = jsonIn(list, readKeptFiles)?.files ?? [];
-  const loans = new Map<string, Passing['own']>();
-  const queue = queues();
-  let connection: Keeper | undefined;
-  const holders = () => files.flatMap((file) => file.holders);
+/** Each method throws if the keeper or the files cannot be reached, and may then be retried. */
+export class KeptLocks {
+  private readonly options: KeptLocksOptions;
+  private readonly statePath: string;
+  private files: readonly KeptFile[];
+  private readonly loans = new Map<string, Passing['own']>();
+  private readonly queue = queues();
+  private connection: Keeper | undefined;
 
-  function record(next: readonly KeptFile[]): void {
-    replaceFile(list, JSON.stringify(withDigits({ files: next })));
-    files = next;
+  constructor(options: KeptLocksOptions) {
+    this.options = options;
+    mkdirSync(options.directory, { recursive: true, mode: 0o700 });
+    this.statePath = join(options.directory, 'locks.json');
+    this.files = jsonIn(this.statePath, readKeptFiles)?.files ?? [];
+  }
+
+  holders(): readonly Holder[] {
+    return this.files.flatMap((file) => file.holders);
+  }
+
+  act(asked: Asked): Promise<LockOutcome> {
+    return this.withKeeper((keeper) => this.handleRequest(keeper, asked));
+  }
+
+  /** Notes that the heir of a job on `node` may take the job's locks. */
+  pass(node: number, { heir, kept, own }: Passing): Promise<void> {
+    return this.withKeeper(async () => {
+      const has = (handle: string, each: Holder) =>
+        kept.some(
+          ({ root, file, start }) =>
+            each.node === node &&
+            each.root === root &&
+            file === fileNumberIn(Buffer.from(handle, 'hex')) &&
+            within(each.ranges, { start, end: start })[0]?.exclusive,
+        );
+      this.save(this.files.map((file) => ({ ...file, holders: file.holders.map((each) => (has(file.handle, each) ? { ...each, heir } : each)) })));
+      if (own.length > 0) this.loans.set(heir, own);
+      for (const old of [...this.loans.keys()].slice(0, -loansMax)) this.loans.delete(old);
+    });
+  }
+
+  /** Frees all locks of the holders that `isGone` selects. */
+  free(isGone: (holder: Holder) => boolean): Promise<void> {
+    return this.withKeeper(async (keeper) => {
+      for (const file of this.files.filter((each) => each.holders.some(isGone))) {
+        const left = file.holders.filter((each) => !isGone(each));
+        await this.setHolders(keeper, file, left, wholeFile);
+      }
+    });
+  }
+
+  close(): void {
+    this.connection?.close();
+  }
+
+  private save(next: readonly KeptFile[]): void {
+    replaceFile(this.statePath, JSON.stringify(withDigits({ files: next })));
+    this.files = next;
   }
 
   /** Connects to the keeper, and makes its files and the list the same. */
-  async function connect(): Promise<Keeper> {
-    connection = await reachKeeper(join(directory, 'keeper'), cgroup);
-    const [, ...open] = await connection.order('list');
-    for (const name of open) if (!files.some((file) => file.name === name)) await connection.order('close', name);
-    const left = files.filter(({ name }) => open.includes(name));
-    if (left.length < files.length) log('error', 'locks.lost', { files: files.length - left.length });
-    record(left);
-    return connection;
+  private async connect(): Promise<Keeper> {
+    this.connection = await reachKeeper(join(this.options.directory, 'keeper'), this.options.cgroup);
+    const [, ...open] = await this.connection.order('list');
+    for (const name of open) if (!this.files.some((file) => file.name === name)) await this.connection.order('close', name);
+    const left = this.files.filter(({ name }) => open.includes(name));
+    if (left.length < this.files.length) this.options.log('error', 'locks.lost', { files: this.files.length - left.length });
+    this.save(left);
+    return this.connection;
   }
 
   /** Runs work with the keeper, one at a time. Work that fails may be half done, so the next work connects anew. */
-  function withKeeper<Value>(work: (keeper: Keeper) => Promise<Value>): Promise<Value> {
-    return queue('', async () => {
+  private withKeeper<Value>(work: (keeper: Keeper) => Promise<Value>): Promise<Value> {
+    return this.queue('', async () => {
       try {
-        return await work(connection?.isConnected === true ? connection : await connect());
+        return await work(this.connection?.isConnected === true ? this.connection : await this.connect());
       } catch (error) {
-        connection?.close();
+        this.connection?.close();
         throw error;
       }
     });
   }
 
-  function outcomeOf([word, ...more]: readonly string[]): LockOutcome {
-    if (word === 'failed') log('warn', 'locks.failed', { reason: more.join(' ') });
+  private outcomeOf([word, ...more]: readonly string[]): LockOutcome {
+    if (word === 'failed') this.options.log('warn', 'locks.failed', { reason: more.join(' ') });
     return { outcome: word === 'ok' ? 'granted' : word === 'busy' ? 'denied' : word === 'stale' ? 'stale' : 'failed' };
   }
 
   /** Returns the job's own open file, if the asker is the next copy of a job that has this flock at home. */
-  async function borrowed(keeper: Keeper, asked: Asked): Promise<KeptFile | undefined> {
+  private async borrowFile(keeper: Keeper, asked: Asked): Promise<KeptFile | undefined> {
     const { handle, root, act, exclusive } = asked;
     if (act !== 'lock' || !exclusive || !isWhole(asked)) return undefined;
-    const known = files.find((file) => file.handle === handle && file.calls === 'flock' && file.holders.some(({ heir }) => heir === root));
-    const lent = loans.get(root);
+    const known = this.files.find((file) => file.handle === handle && file.calls === 'flock' && file.holders.some(({ heir }) => heir === root));
+    const lent = this.loans.get(root);
     if (known !== undefined || lent === undefined) return known;
-    const [name, found] = [randomUUID(), await locate(Buffer.from(handle, 'hex'))];
+    const [name, found] = [randomUUID(), await this.options.locate(Buffer.from(handle, 'hex'))];
     if (found === undefined) return undefined;
     for (const { pid, fd } of lent) {
       const [word] = await keeper.order('borrow', name, found.identity, pid, fd);
@@ -110,88 +145,61 @@ export function keepLocks({ directory, cgroup, locate, log }: KeptLocksOptions):
   }
 
   /** Returns the open file that has the asker's locks, or will have them; or the reason why there is none. */
-  async function fileFor(keeper: Keeper, asked: Asked): Promise<KeptFile | LockOutcome> {
+  private async fileFor(keeper: Keeper, asked: Asked): Promise<KeptFile | LockOutcome> {
     const { handle } = asked;
-    const same = files.filter((file) => file.handle === handle);
+    const same = this.files.filter((file) => file.handle === handle);
     const own = same.find((file) => file.holders.some((each) => isAsker(each, asked)));
-    const known = own ?? (await borrowed(keeper, asked)) ?? same.find(({ calls }) => calls !== 'flock');
+    const known = own ?? (await this.borrowFile(keeper, asked)) ?? same.find(({ calls }) => calls !== 'flock');
     if (known !== undefined) return known;
-    const [name, found] = [randomUUID(), await locate(Buffer.from(handle, 'hex'))];
+    const [name, found] = [randomUUID(), await this.options.locate(Buffer.from(handle, 'hex'))];
     if (found === undefined) return { outcome: 'stale' };
     const path = Buffer.from(found.path, 'latin1').toString('hex');
-    const opened = outcomeOf(await keeper.order('open', name, found.identity, path, isWhole(asked) ? 'whole' : 'part'));
+    const opened = this.outcomeOf(await keeper.order('open', name, found.identity, path, isWhole(asked) ? 'whole' : 'part'));
     return opened.outcome === 'granted' ? { name, handle, calls: found.hasOneKindOfLock ? 'either' : 'both', holders: [] } : opened;
   }
 
   /** Changes the real locks in `range` to those that the holders `next` need. A change that is refused leaves them as they were. */
-  async function relock(keeper: Keeper, { name, calls, holders: before }: KeptFile, next: readonly Holder[], range: Range): Promise<LockOutcome> {
-    const whole = async (holders: readonly Holder[]) => outcomeOf(await keeper.order('whole', name, wholeKind(holders)));
+  private async relock(keeper: Keeper, { name, calls, holders: before }: KeptFile, next: readonly Holder[], range: Range): Promise<LockOutcome> {
+    const whole = async (holders: readonly Holder[]) => this.outcomeOf(await keeper.order('whole', name, wholeKind(holders)));
     const isFlocked = calls !== 'either' && wholeKind(next) !== wholeKind(before);
     let result: LockOutcome = isFlocked ? await whole(next) : { outcome: 'granted' };
     for (const piece of calls === 'flock' ? [] : pieces(next, range)) {
       if (result.outcome !== 'granted') break;
       const { offset, length } = extentOf(piece);
-      result = outcomeOf(await keeper.order('range', name, piece.kind, offset, length));
+      result = this.outcomeOf(await keeper.order('range', name, piece.kind, offset, length));
     }
     if (result.outcome !== 'granted' && isFlocked) await whole(before);
     return result;
   }
 
   /** Gives a file other holders, if its real locks can be changed accordingly. A file without holders is closed, which frees all. */
-  async function change(keeper: Keeper, file: KeptFile, next: readonly Holder[], range: Range): Promise<LockOutcome> {
-    const result: LockOutcome = next.length === 0 ? { outcome: 'granted' } : await relock(keeper, file, next, range);
+  private async setHolders(keeper: Keeper, file: KeptFile, next: readonly Holder[], range: Range): Promise<LockOutcome> {
+    const result: LockOutcome = next.length === 0 ? { outcome: 'granted' } : await this.relock(keeper, file, next, range);
     const holders = result.outcome === 'granted' ? next : file.holders;
-    if (holders !== file.holders) record([...files.filter((each) => each !== file), ...(holders.length === 0 ? [] : [{ ...file, holders }])]);
+    if (holders !== file.holders) this.save([...this.files.filter((each) => each !== file), ...(holders.length === 0 ? [] : [{ ...file, holders }])]);
     if (holders.length === 0) await keeper.order('close', file.name);
     return result;
   }
 
-  async function test(keeper: Keeper, file: KeptFile, asked: Asked): Promise<LockOutcome> {
+  private async testLock(keeper: Keeper, file: KeptFile, asked: Asked): Promise<LockOutcome> {
     const { offset, length } = extentOf(asked);
     const said = await keeper.order('test', file.name, kindOf(asked), offset, length);
     if (file.holders.length === 0) await keeper.order('close', file.name);
     const [word, kind, start = '0', bytes = '0'] = said;
     const range = word === 'busy' ? rangeOf({ offset: BigInt(start), length: BigInt(bytes) }) : undefined;
-    return range === undefined ? outcomeOf(said) : { outcome: 'denied', conflict: { ...range, exclusive: kind === '1' } };
+    return range === undefined ? this.outcomeOf(said) : { outcome: 'denied', conflict: { ...range, exclusive: kind === '1' } };
   }
 
-  async function act(keeper: Keeper, asked: Asked): Promise<LockOutcome> {
-    const all = files.flatMap((file) => (file.handle === asked.handle ? file.holders : []));
+  private async handleRequest(keeper: Keeper, asked: Asked): Promise<LockOutcome> {
+    const all = this.files.flatMap((file) => (file.handle === asked.handle ? file.holders : []));
     if (asked.act === 'unlock' && !all.some((each) => isAsker(each, asked))) return { outcome: 'granted' };
     const conflict = asked.act === 'unlock' ? undefined : conflictIn(all, asked);
     if (conflict !== undefined) return { outcome: 'denied', conflict };
     // An unlock in the middle of a range makes two.
-    const isFull = holders().reduce((sum, { ranges }) => sum + ranges.length, 0) + (asked.act === 'lock' ? 2 : 1) > locksMax;
-    if (isFull && asked.act !== 'test' && !(asked.act === 'unlock' && isWhole(asked))) return outcomeOf(['failed', `jobs have ${locksMax} locks already`]);
-    const file = await fileFor(keeper, asked);
+    const isFull = this.holders().reduce((sum, { ranges }) => sum + ranges.length, 0) + (asked.act === 'lock' ? 2 : 1) > locksMax;
+    if (isFull && asked.act !== 'test' && !(asked.act === 'unlock' && isWhole(asked))) return this.outcomeOf(['failed', `jobs have ${locksMax} locks already`]);
+    const file = await this.fileFor(keeper, asked);
     if ('outcome' in file) return file;
-    return asked.act === 'test' ? test(keeper, file, asked) : change(keeper, file, changed(file.holders, asked), asked);
+    return asked.act === 'test' ? this.testLock(keeper, file, asked) : this.setHolders(keeper, file, changed(file.holders, asked), asked);
   }
-
-  return {
-    holders,
-    act: (asked) => withKeeper((keeper) => act(keeper, asked)),
-    pass: (node, { heir, kept, own }) =>
-      withKeeper(async () => {
-        const has = (handle: string, each: Holder) =>
-          kept.some(
-            ({ root, file, start }) =>
-              each.node === node &&
-              each.root === root &&
-              file === fileNumberIn(Buffer.from(handle, 'hex')) &&
-              within(each.ranges, { start, end: start })[0]?.exclusive,
-          );
-        record(files.map((file) => ({ ...file, holders: file.holders.map((each) => (has(file.handle, each) ? { ...each, heir } : each)) })));
-        if (own.length > 0) loans.set(heir, own);
-        for (const old of [...loans.keys()].slice(0, -loansMax)) loans.delete(old);
-      }),
-    free: (isGone) =>
-      withKeeper(async (keeper) => {
-        for (const file of files.filter((each) => each.holders.some(isGone))) {
-          const left = file.holders.filter((each) => !isGone(each));
-          await change(keeper, file, left, wholeFile);
-        }
-      }),
-    close: () => connection?.close(),
-  };
 }

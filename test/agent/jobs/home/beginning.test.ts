@@ -15,12 +15,13 @@ async function mosrun(...options: readonly string[]): Promise<number | undefined
   const world = new FakeWorld();
   const spec = jobSpec(1, 100);
   const caller = { ...spec, pid: spec.deputy, start: 1, name: 'mosrun', args: [...options, 'true'] };
+  const hosting = fakeHosting(node, world);
   const beginning = {
     table: openHome(node, mkdtempSync(join(tmpdir(), 'farm-test-'))).table,
     facts: () => ({ home: 1, hostname: 'n1', mounts: [], image: '' }),
     nodes: () => [1, 2].map((id) => ({ id, address: ipv4(`10.0.0.${id}`), name: `n${id}` })),
     place: () => 2,
-    startHere: fakeHosting(node, world).start,
+    startHere: hosting.start.bind(hosting),
     restore: () => Promise.reject(new Error('nothing is restored here')),
   };
   await beginJob(node, { id: spec.id, streams: spec.streams, window: spec.window, caller }, beginning, () => false);

@@ -1,7 +1,7 @@
 // Tests that a node never says that it has nothing of a job which it may still run, or whose end it has still to tell.
 
 import { expect, test } from 'vitest';
-import { hostJobs } from '../../../../src/agent/jobs/job/hosting.ts';
+import { Hosting } from '../../../../src/agent/jobs/job/hosting.ts';
 import { firstLuggage, noWishes } from '../../../../src/cluster/messages/luggage.ts';
 import { FakeEngine, FakeWorld, fakeAttach, jobSpec } from '../../../support/fake-engine.ts';
 import { fakeHosting, fakeNode } from '../../../support/fake-node.ts';
@@ -34,7 +34,7 @@ test.each([
   ['a node that is blocked takes no job of another home', 2, spec, 'job.refused'],
   ['no node takes a job from somebody who is not its home', 3, spec, 'job.home'],
 ])('%s', (_name, from, job, code) => {
-  const hosting = hostJobs(fakeNode(1), new FakeEngine(new FakeWorld(), 1), fakeAttach, () => true);
+  const hosting = new Hosting(fakeNode(1), new FakeEngine(new FakeWorld(), 1), fakeAttach, () => true);
   expect(() => hosting.admit(from, job)).toThrow(expect.objectContaining({ code }));
   expect(() => hosting.admit(1, jobSpec(1, 100))).not.toThrow();
 });
