@@ -2,13 +2,13 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type Ipv4, ipv4Any } from '../base/addresses.ts';
 import { FarmError, systemCode } from '../base/errors.ts';
-import type { Facts, Measures } from '../cluster/entry.ts';
+import type { AdminFlags, Facts, Measures } from '../cluster/entry.ts';
 import { parseHosts } from '../cluster/map/hosts.ts';
 import { parseMap } from '../cluster/map/map.ts';
 import { type ClusterMap, expandMap } from '../cluster/map/nodes.ts';
 import type { MemberState, MemberTable } from '../cluster/members.ts';
 import type { JobSource } from './hpc/job-files.ts';
-import type { AdminFlags, HpcNode, HpcSource } from './hpc/source.ts';
+import type { HpcNode, HpcSource } from './hpc/source.ts';
 import { type MapFile, mapText } from './membership/cluster-files.ts';
 import type { AgentState } from './settings/kept-state.ts';
 

@@ -4,6 +4,7 @@ import { connect, createServer, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import { FarmError, sentence, systemCode } from '../base/errors.ts';
 import { amount, fields, list, oneOf, perhaps, text, whole } from '../base/fields.ts';
+import { isListening } from '../base/network/unix-socket.ts';
 import { type Facts, flagNames } from '../cluster/entry.ts';
 import { nodeIdMax } from '../cluster/map/map.ts';
 import { type MemberState, type MemberTable, memberStates } from '../cluster/members.ts';
@@ -54,7 +55,7 @@ export function statusMembers(table: MemberTable, facts: Facts, addresses: Reado
 export async function serveStatus(path: string, status: () => Status): Promise<Server> {
   try {
     mkdirSync(dirname(path), { recursive: true });
-    if (await answers(path)) throw new FarmError('agent.running', `an agent answers on ${path} already`, 'stop it first: systemctl stop farm-agent');
+    if (await isListening(path)) throw new FarmError('agent.running', `an agent answers on ${path} already`, 'stop it first: systemctl stop farm-agent');
     rmSync(path, { force: true });
     const server = createServer((socket) => {
       socket.on('error', () => socket.destroy()); // the program that asked is gone
@@ -68,17 +69,6 @@ export async function serveStatus(path: string, status: () => Status): Promise<S
     if (error instanceof FarmError) throw error;
     throw new FarmError('agent.socket', `${path} cannot be opened: ${sentence(error)}`, 'run the agent as root, or choose another place with --socket', error);
   }
-}
-
-function answers(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(path);
-    socket.on('connect', () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.on('error', () => resolve(false)); // ENOENT or ECONNREFUSED: nobody listens
-  });
 }
 
 /** Returns the JSON text with which the running agent answers. Throws `FarmError` `agent.absent`. */

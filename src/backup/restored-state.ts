@@ -1,7 +1,8 @@
 // Makes the state of a restored farm ready for its server, and for nodes that still run.
 import { lstatSync, readdirSync, renameSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { sentence, systemCode } from '../base/errors.ts';
+import { sentence } from '../base/errors.ts';
+import { listDirectory } from '../base/list-directory.ts';
 import { allSharedDirectory, backupDirectory, heldDirectory, privateDirectory, stateDirectory } from '../farm/config/directory.ts';
 import { privateTrees } from '../farm/roots/private-directories.ts';
 import { type Identity, identityOf } from '../tree/disk/object.ts';
@@ -18,7 +19,7 @@ export async function prepareState(farm: string): Promise<readonly string[]> {
     await skipNumbers(privateDirectory(farm, node)).catch((error: unknown) => faults.push(`what ${node} has written: ${sentence(error)}`));
   }
   const numbers = join(stateDirectory(farm), 'shared');
-  for (const name of namesIn(numbers)) {
+  for (const name of listDirectory(numbers)) {
     const path = decodeURIComponent(name);
     await renumber(join(numbers, name), identitiesOf(farm, path)).catch((error: unknown) => faults.push(`the file handles of /${path}: ${sentence(error)}`));
   }
@@ -51,13 +52,4 @@ function identitiesOf(farm: string, path: string): ReadonlyMap<Identity, Identit
     if (stat !== undefined) identities.set(identity, identityOf(stat));
   }
   return identities;
-}
-
-function namesIn(directory: string): readonly string[] {
-  try {
-    return readdirSync(directory);
-  } catch (error) {
-    if (systemCode(error) !== 'ENOENT') throw error;
-    return [];
-  }
 }

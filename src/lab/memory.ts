@@ -5,6 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
 import { FarmError, sentence } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
+import { quoted } from '../base/shell.ts';
 import type { Qmp } from './qmp.ts';
 
 const versionSchema = z.object({ qemu: z.object({ major: z.number(), minor: z.number() }) });
@@ -66,9 +67,4 @@ async function through(fifo: string, script: string, file: string, migrate: () =
   } finally {
     rmSync(fifo, { force: true });
   }
-}
-
-/** Quotes a path for sh, which runs what QEMU's `exec:` names. */
-function quoted(path: string): string {
-  return `'${path.replaceAll("'", "'\\''")}'`;
 }

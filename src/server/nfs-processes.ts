@@ -1,11 +1,12 @@
 // Shares the nodes' NFS among several processes: passes each connection to the process that has the node's private tree.
-import { connect, createServer, type Socket } from 'node:net';
+import { createServer, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { serialize } from 'node:v8';
 import { type Ipv4, ipv4FromPeer, ipv4Number } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
+import { isListening } from '../base/network/unix-socket.ts';
 import type { Service } from '../base/service.ts';
 import { nfsRelay } from '../farm/config/directory.ts';
 import { nfsProcessesMax } from '../farm/config/farm.ts';
@@ -145,21 +146,10 @@ export async function holdTrees(directory: string, processes: Promise<NfsProcess
 async function orphansGone(directory: string): Promise<void> {
   const end = Date.now() + orphanPatience;
   for (let index = 0; index < nfsProcessesMax; index += 1) {
-    while (await answers(nfsRelay(directory, index))) {
+    while (await isListening(nfsRelay(directory, index))) {
       if (Date.now() > end)
         throw new FarmError('serve.running', 'an NFS process of a server that was killed still runs', 'end it; find it with: pgrep -af nfs-process');
       await delay(50);
     }
   }
-}
-
-function answers(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(path);
-    socket.on('connect', () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.on('error', () => resolve(false));
-  });
 }

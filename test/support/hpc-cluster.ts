@@ -1,7 +1,8 @@
 // A small cluster with nodes in several states, as a source for /hpc that takes flags, speeds and maps.
 import type { HpcGuest, HpcJob } from '../../src/agent/hpc/job-files.ts';
-import type { AdminFlags, HpcNode, HpcSource } from '../../src/agent/hpc/source.ts';
+import type { HpcNode, HpcSource } from '../../src/agent/hpc/source.ts';
 import { FarmError } from '../../src/base/errors.ts';
+import type { AdminFlags } from '../../src/cluster/entry.ts';
 import { formatEntries, parseMap } from '../../src/cluster/map/map.ts';
 
 const noFlags: AdminFlags = { stay: false, lstay: false, block: false, quiet: false, nomfs: false, expel: false };

@@ -3,11 +3,12 @@
 import type { Clock } from '../../base/clock.ts';
 import { FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import type { AdminFlags } from '../../cluster/entry.ts';
 import type { LiveDirectory, LiveFile, LiveObject } from '../../tree/live-tree.ts';
 import { TreeError } from '../../tree/tree.ts';
 import { guestsDirectory, jobsDirectory, type Taking } from './job-files.ts';
 import { nodeDirectory } from './node-directory.ts';
-import type { AdminFlags, HpcNode, HpcSource } from './source.ts';
+import type { HpcNode, HpcSource } from './source.ts';
 
 /** Most gateways between two nodes of a topology, as in openMosix's kernel. */
 const gatewaysMax = 2;

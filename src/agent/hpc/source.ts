@@ -1,4 +1,6 @@
 // The values that /hpc shows and the orders that it takes. Source: docs/reference/openmosix.md 4.
+
+import type { AdminFlags } from '../../cluster/entry.ts';
 import type { JobSource } from './job-files.ts';
 
 export interface HpcNode {
@@ -34,15 +36,6 @@ export interface HpcNode {
   readonly version: string;
   /** Time since the node made this entry, in milliseconds. */
   readonly age: number;
-}
-
-export interface AdminFlags {
-  readonly stay: boolean;
-  readonly lstay: boolean;
-  readonly block: boolean;
-  readonly quiet: boolean;
-  readonly nomfs: boolean;
-  readonly expel: boolean;
 }
 
 export interface HpcSource extends JobSource {

@@ -2,8 +2,8 @@
 // openMosix had /proc/PID/cantmove.
 import { existsSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
+import type { AdminFlags } from '../../cluster/entry.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
-import type { AdminFlags } from '../hpc/source.ts';
 import { allNodes, jobOrProcess, selfNode } from './hpc.ts';
 import { begunJob, jobCgroup } from './job-of-process.ts';
 import { done, misuse, no, type Tool } from './tool.ts';

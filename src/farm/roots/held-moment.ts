@@ -2,6 +2,7 @@
 import { chownSync, constants, copyFileSync, linkSync, lstatSync, readdirSync, rmSync, type Stats } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
+import { listDirectory } from '../../base/list-directory.ts';
 import { makeOwnedDirectory } from '../../base/owner.ts';
 import { backupHolder, heldDirectory, stateDirectory } from '../config/directory.ts';
 import { lockHolder } from '../edit/config-lock.ts';
@@ -22,7 +23,7 @@ export function holdJournals(farm: string, nodes: readonly string[]): void {
 /** Holds the other files of `state/`: journals, and files that are replaced as a whole. */
 export function holdOtherState(farm: string): void {
   for (const entry of readdirSync(stateDirectory(farm), { withFileTypes: true })) if (entry.isFile()) holdFile(farm, entry.name);
-  for (const path of namesIn(join(stateDirectory(farm), 'shared'))) holdFile(farm, join('shared', path, 'ids'));
+  for (const path of listDirectory(join(stateDirectory(farm), 'shared'))) holdFile(farm, join('shared', path, 'ids'));
 }
 
 /** Gives a file of `state/` a further name, which ends with its present size: a journal only grows, or is replaced, so its first bytes stay. */
@@ -54,13 +55,4 @@ function linkOrCopy(from: string, to: string): Stats {
   const original = lstatSync(from);
   if (process.geteuid?.() === 0) chownSync(to, original.uid, original.gid);
   return original;
-}
-
-function namesIn(directory: string): readonly string[] {
-  try {
-    return readdirSync(directory);
-  } catch (error) {
-    if (systemCode(error) !== 'ENOENT') throw error;
-    return [];
-  }
 }
