@@ -11,7 +11,6 @@ import { xattrCalls } from './xattr-calls.ts';
 const timeoutMs = 20_000;
 /** After a failure, requests fail at once for this long, so that they do not each start a process. */
 const retryDelayMs = 1000;
-const sleeper = new Int32Array(new SharedArrayBuffer(4));
 
 interface AclReply {
   readonly errno: number;
@@ -54,6 +53,8 @@ export class AclProcess {
   private readLine(fd: number, limitMs: number): string {
     const startMs = performance.now();
     let line = '';
+    // Not a constant of the module: the startup snapshot of the agent should hold no shared memory.
+    const sleeper = new Int32Array(new SharedArrayBuffer(4));
     while (!line.endsWith('\n')) {
       const waitedMs = performance.now() - startMs;
       Atomics.wait(sleeper, 0, 0, Math.min(0.01 + waitedMs / 4, 50));
