@@ -37,6 +37,11 @@ describe('the server', () => {
     expect(commonOf(['n1', ''], ['n2', 'ssse3'])).toEqual([]);
   });
 
+  test('hides XSAVE where CPUs differ, unless sessions would lose FMA with it', () => {
+    expect(commonOf(['n1', 'ssse3 xsave'], ['n2', 'ssse3 avx xsave'])).toEqual(['ssse3']);
+    expect(commonOf(['n1', 'fma xsave'], ['n2', 'fma xsave xsavec'])).toEqual(['fma', 'xsave']);
+  });
+
   test('limits nothing for equal processors, a removed node, or a processor that was exchanged', () => {
     expect(commonOf(['n1', 'avx'], ['n2', 'avx'])).toBe('all');
     expect(commonOf(['n1', 'avx'], ['removed', ''])).toBe('all');

@@ -1,5 +1,6 @@
 // Finds the instructions that the processors of all nodes have. A node that is switched off still counts: it may be on again before a program has ended.
 import type { Common } from '../../cluster/instructions.ts';
+import { withoutNeedlessXsave } from '../../cluster/xsave.ts';
 
 export class CommonInstructions {
   /** The names of nodes by their instructions, joined by blanks. A farm has few kinds of processors. */
@@ -15,7 +16,8 @@ export class CommonInstructions {
   /** `isNode` returns false for a name that has left the farm. */
   common(isNode: (name: string) => boolean): Common {
     const [first = [], ...others] = [...this.kinds].filter(([, nodes]) => hasAny(nodes, isNode)).map(([kind]) => kind.split(' '));
-    return others.length === 0 ? 'all' : first.filter((instruction) => others.every((kind) => kind.includes(instruction)));
+    if (others.length === 0) return 'all';
+    return withoutNeedlessXsave(first.filter((instruction) => others.every((kind) => kind.includes(instruction))));
   }
 }
 

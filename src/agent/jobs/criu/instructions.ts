@@ -3,6 +3,8 @@
 import { createReadStream } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { allowedBy } from '../../../cluster/instructions.ts';
+import { featuresOfFxsaveJob, featuresOfLimitedJob, usesXsave } from '../../../cluster/xsave.ts';
+import { ownFeatures } from '../job/versions.ts';
 
 /** The instruction that asks the processor. These bytes may be a part of another one, and then a job stays that could have gone. */
 const cpuid = Buffer.of(0x0f, 0xa2);
@@ -26,18 +28,23 @@ interface Code {
 /** Results of `asks` for the parts of files that were read. They are files of the image, so there are not many. */
 const known = new Map<string, boolean>();
 
-/** Returns the instructions that these processes may use beyond those of every x86-64; undefined if they may use any. Throws the errors of reading. */
-export async function instructionsOf(pids: readonly number[]): Promise<readonly string[] | undefined> {
+/** Returns the CPU features that these processes depend on; undefined for exactly those of `cpu`. Throws read errors. */
+export async function instructionsOf(pids: readonly number[], cpu = ownFeatures()): Promise<readonly string[] | undefined> {
   const all = new Set<string>();
   for (const pid of pids) {
     const allowed = await allowedIn(pid);
     if (allowed === undefined) return undefined;
     for (const instruction of allowed) all.add(instruction);
   }
+  if (await hasOnlyGenericCode(pids)) return featuresOfLimitedJob(cpu, [...all]);
+  return usesXsave([...all]) ? undefined : featuresOfFxsaveJob(cpu);
+}
+
+async function hasOnlyGenericCode(pids: readonly number[]): Promise<boolean> {
   for (const pid of pids) {
-    for (const code of codeIn(await readFile(`/proc/${pid}/maps`, 'utf8'))) if (!distributed.test(code.path) || (await asks(pid, code))) return undefined;
+    for (const code of codeIn(await readFile(`/proc/${pid}/maps`, 'utf8'))) if (!distributed.test(code.path) || (await asks(pid, code))) return false;
   }
-  return [...all];
+  return true;
 }
 
 /** Returns the instructions that the C library of a process was allowed when its program began. */

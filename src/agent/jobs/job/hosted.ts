@@ -4,6 +4,7 @@ import { FarmError, sentence } from '../../../base/errors.ts';
 import { decayed, decayKeeps, type Job } from '../../../cluster/balancing/job.ts';
 import type { Obstacle } from '../../../cluster/messages/jobs.ts';
 import { type Luggage, leftMax } from '../../../cluster/messages/luggage.ts';
+import { usesXsave } from '../../../cluster/xsave.ts';
 import type { CheckpointState } from './due.ts';
 import type { Attached, RunningJob, Usage } from './types.ts';
 
@@ -134,7 +135,9 @@ async function instructionsNow({ job }: Hosted): Promise<readonly string[] | und
 export async function hasOutgrownOffer(hosted: Hosted): Promise<boolean> {
   if (!hosted.isOfferNarrow) return false;
   const needed = featuresOfArrival(hosted) ?? (await instructionsNow(hosted));
-  return needed === undefined || needed.some((feature) => !hosted.offeredFeatures?.includes(feature));
+  const offered = hosted.offeredFeatures ?? [];
+  if (needed === undefined || (usesXsave(needed) && !usesXsave(offered))) return true;
+  return needed.some((feature) => !offered.includes(feature));
 }
 
 /** Writes the job's luggage down for the next agent. To be called when the job's user wants something else. */

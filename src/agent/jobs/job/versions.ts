@@ -3,6 +3,7 @@
 // across kernels of one series at most.
 import { readFile } from 'node:fs/promises';
 import type { Versions } from '../../../cluster/messages/luggage.ts';
+import { overflowingRegisters } from '../../../cluster/xsave.ts';
 import { readKernelFile } from '../../machine/share.ts';
 
 /**
@@ -37,6 +38,10 @@ export function mismatch(here: Versions, there: Versions, isHome = false): strin
   if (here.criu !== there.criu) return here.criu === '' ? 'no criu here' : `criu ${here.criu} here, ${there.criu === '' ? 'none' : there.criu} there`;
   const missing = lacking(here.features, there.features);
   if (missing.length > 0) return `the processor here lacks ${missing.slice(0, 5).join(', ')}${missing.length > 5 ? ` and ${missing.length - 5} more` : ''}`;
+  const registers = overflowingRegisters(here.features, there.features);
+  if (registers.length > 0) {
+    return `the CPU here has a larger XSAVE area (${registers.join(', ')}), which would corrupt the job's stack; start the job with mosrun --portable`;
+  }
   if (here.agent !== there.agent && !isHome) return `job protocol ${here.agent} here, ${there.agent} there`;
   return undefined;
 }

@@ -1,0 +1,63 @@
+// Tests that no job reaches a CPU whose XSAVE area is larger than the one that its C library has measured.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { expect, onTestFinished, test } from 'vitest';
+import { cannotRestore } from '../../src/agent/jobs/checkpoints/compatibility.ts';
+import { instructionsOf } from '../../src/agent/jobs/criu/instructions.ts';
+import { type Hosted, hasOutgrownOffer } from '../../src/agent/jobs/job/hosted.ts';
+import { mismatch } from '../../src/agent/jobs/job/versions.ts';
+import { portableTunables, tunablesFor } from '../../src/cluster/instructions.ts';
+import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
+import { featuresOfFxsaveJob, featuresOfLimitedJob } from '../../src/cluster/xsave.ts';
+import { versions } from '../support/fake-node.ts';
+
+const core2 = ['ssse3'];
+const penryn = [...core2, 'xsave'];
+const sandyBridge = [...penryn, 'avx'];
+const haswell = [...sandyBridge, 'avx2', 'fma'];
+const skylake = [...haswell, 'xsavec', 'mpx'];
+const iceLake = [...haswell, 'xsavec', 'avx512f'];
+
+const node = (features: readonly string[]) => ({ ...versions, features });
+
+test.each([
+  ['avx', penryn, sandyBridge],
+  ['mpx', haswell, skylake],
+  ['avx512f', haswell, iceLake],
+  ['amx_tile', iceLake, [...iceLake, 'amx_tile']],
+])('the registers of %s stop a move, a return home and a restore', (registers, from, to) => {
+  const reason = `larger XSAVE area (${registers})`;
+  expect(mismatch(node(to), node(from))).toContain(reason);
+  expect(mismatch(node(to), node(from), true)).toContain(reason);
+  expect(cannotRestore(node(to), { spec: { home: 1 } as JobSpec, versions: node(from) }, 1)).toContain(reason);
+});
+
+test.each([
+  ['from a CPU without XSAVE', core2, iceLake],
+  ['to more instructions for the same registers', sandyBridge, haswell],
+  ['to a CPU with protection keys', haswell, [...haswell, 'pku', 'ospke']],
+  ['between equal CPUs with limited instructions', featuresOfLimitedJob(skylake, haswell), skylake],
+  ['to an older CPU with XSAVE hidden', featuresOfLimitedJob(skylake, core2), penryn],
+])('a job moves %s', (_, job, cpu) => {
+  expect(mismatch(node(cpu), node(job))).toBeUndefined();
+});
+
+// Only root can read /proc/PID/map_files.
+test.skipIf(process.getuid?.() !== 0).each([
+  ['may', portableTunables, undefined],
+  ['may not', tunablesFor(penryn), expect.stringContaining('XSAVE')],
+])('a real process with arbitrary code %s move to a larger area, depending on its tunable', async (_, tunables, expected) => {
+  const child = spawn(process.execPath, ['-e', 'console.log(); process.stdin.resume()'], { env: { GLIBC_TUNABLES: tunables } });
+  onTestFinished(() => void child.kill());
+  await once(child.stdout, 'data');
+  const features = (await instructionsOf([Number(child.pid)], penryn)) ?? penryn;
+  expect(mismatch(node(haswell), node(features))).toEqual(expected);
+  expect(mismatch(node(core2), node(features))).toContain('lacks xsave');
+});
+
+test('a job that starts a program with XSAVE between offer and freeze stays', async () => {
+  const offeredFeatures = featuresOfFxsaveJob(penryn);
+  const frozenWith = (now: readonly string[]) => ({ isOfferNarrow: true, offeredFeatures, job: { instructions: async () => now } }) as Hosted;
+  expect(await hasOutgrownOffer(frozenWith(offeredFeatures))).toBe(false);
+  expect(await hasOutgrownOffer(frozenWith(penryn))).toBe(true);
+});
