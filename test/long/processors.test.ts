@@ -1,11 +1,14 @@
-// Jobs between PCs of different age: n1 has the processor of 2007, without SSE4 and AVX, and n2 one of today.
+// Jobs between PCs of different age: n1 has a CPU with XSAVE but without SSE4.2 and AVX, and n2 one with both.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseDocument } from 'yaml';
+import { portableTunables } from '../../src/cluster/instructions.ts';
 import { loadFarm } from '../../src/farm/config/config.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { farm, labOf, makeFarm, onConsole, until } from '../support/farm-under-test.ts';
+
+const olderCpu = 'Penryn,+xsave,+xsaveopt';
 
 let lab: Lab;
 beforeAll(async () => {
@@ -15,7 +18,7 @@ beforeAll(async () => {
   config.setIn(['profiles', 'default', 'openmosix'], { adopt: 'users' });
   writeFileSync(join(directory, 'farm.yaml'), String(config));
   const machines = loadFarm(directory).nodes.flatMap(({ name, mac }) =>
-    mac === undefined ? [] : [{ name, mac, firmware: 'bios' as const, ...(name === 'n1' && { processor: 'core2duo' }) }],
+    mac === undefined ? [] : [{ name, mac, firmware: 'bios' as const, processor: name === 'n1' ? olderCpu : 'SandyBridge' }],
   );
   lab = await labOf(directory, { machines });
   await until(directory, ['n1', 'n2'], ({ agent }) => agent?.takesJobs === true && agent.counts.alive === 1, 600);
@@ -29,6 +32,25 @@ const begin = (mosrun: string): string => `unset GLIBC_TUNABLES; rm -f /run/enou
 const finish = 'sleep 3; touch /run/enough; wait $P; echo $?; cat /run/said';
 const on = (node: string, line: string) => onConsole(lab, node, line, 300);
 
+/** Starts a job whose C library does not use XSAVE, and which has a library that may use any instruction. */
+const withoutXsave = `GLIBC_TUNABLES=${portableTunables} LD_PRELOAD=libzstd.so.1 mosrun`;
+
+test('a larger XSAVE area corrupts the stack of a job that falsely claims to be portable', async () => {
+  const start = begin('mosrun --portable').replace(' perl', ' env -u GLIBC_TUNABLES perl');
+  expect(await on('n1', `${start}; migrate $P n2; ${finish}`)).toMatch(/^139$/m);
+});
+
+test('a job that uses XSAVE stays on the older PC, and why has the reason', async () => {
+  const said = await on('n1', `${begin('mosrun')}; migrate $P n2 2>&1; why $P; ${finish}`);
+  expect(said).toMatch(/^migrate: .*larger XSAVE area \(avx\).*\n.*larger XSAVE area.*\n0\nright$/s);
+});
+
+test('timesyncd sets the time, but the kernel does not write it to the RTC', async () => {
+  await on('n2', 'systemctl start systemd-timesyncd; until [ -e /run/systemd/timesync/synchronized ]; do sleep 1; done');
+  // adjtimex(2) returns TIME_ERROR while STA_UNSYNC is set, which disables the 11-minute mode.
+  expect(await on('n2', `perl -le '$timex = chr(0) x 208; print syscall(159, $timex)'; grep -c LOCAL /etc/adjtime || true`)).toBe('5\n0');
+});
+
 test('a job of the newer PC stays there, and is told what the older one lacks', async () => {
   expect(await on('n2', `${begin('mosrun')}; migrate $P n1 2>&1; ${finish}`)).toMatch(/^migrate: .*the processor here lacks .*\n0\nright$/s);
 });
@@ -38,12 +60,12 @@ test('with --portable it runs on the older PC, and comes back', async () => {
   expect(said).toBe('1\n0\nright');
 });
 
-test('a job of the older PC comes home from the newer one', async () => {
-  expect(await on('n1', `${begin('mosrun')}; migrate $P n2; sleep 3; cat /hpc/jobs/$P/where; migrate $P home; ${finish}`)).toBe('2\n0\nright');
+test('a job of the older PC without XSAVE comes home from the newer one', async () => {
+  expect(await on('n1', `${begin(withoutXsave)}; migrate $P n2; sleep 3; cat /hpc/jobs/$P/where; migrate $P home; ${finish}`)).toBe('2\n0\nright');
 });
 
 test('a job that has started a program on the newer PC stays there', async () => {
-  await on('n1', `${begin('mosrun')}; migrate $P n2; touch /run/next`);
+  await on('n1', `${begin(withoutXsave)}; migrate $P n2; touch /run/next`);
   await on('n2', 'until pgrep -xf "sleep 1000"; do sleep 1; done');
   expect(await on('n1', 'migrate $P home 2>&1; kill $P')).toMatch(/the processor here lacks/);
 });
