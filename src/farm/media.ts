@@ -5,6 +5,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
 import { mediaFiles, mediaMenu, mediaScript, wholeMediumTexts } from '../boot/media.ts';
+import { unpackInitramfs } from '../image/boot/initramfs.ts';
 import { imagesDirectory } from './config/directory.ts';
 import type { Farm, Network, Profile } from './config/farm.ts';
 import { Images } from './images/images.ts';
@@ -128,7 +129,7 @@ async function wholeDisc({ directory, httpPort }: Farm, { server }: Network, { i
   if (version === undefined || root === undefined)
     throw new FarmError('media.image', `image ${image} is not built, or has no root in one file`, `farm image build ${image}`);
   const part = (name: string) => ({ from: join(imagesDirectory(directory), version, name) });
-  const initramfs = await run('zstd', ['--decompress', '--stdout', '--quiet', '--', part('initramfs').from]);
+  const initramfs = await unpackInitramfs(part('initramfs').from);
   if (!['ram:medium', '/isofs.ko'].every((text) => initramfs.includes(text)))
     throw new FarmError('media.image', `image ${version} cannot read a CD or stick`, `with disk among the modules of its recipe: farm image build ${image}`);
   const { rootName, syslinux, grub } = wholeMediumTexts({ server, httpPort, kernelArgs, consoleLogin, version, root });

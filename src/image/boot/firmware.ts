@@ -44,7 +44,7 @@ function patternOf(name: string): RegExp {
 }
 
 /** Lists the files in a directory of firmware. Links that lead out of it are left out: an imported root could publish the server's own files with them. */
-function firmwareIn(directory: string): string[] {
+export function firmwareIn(directory: string): string[] {
   if (!existsSync(directory)) return [];
   const top = join(realpathSync(dirname(directory)), basename(directory));
   if (realpathSync(directory) !== top) return [];

@@ -1,10 +1,11 @@
 // Builds the initramfs: busybox, images/initramfs, kernel modules and firmware, as one packed cpio archive.
+// The root's CPU microcode, if any, precedes it.
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
-import { run } from '../../base/processes.ts';
+import { type RunOptions, run } from '../../base/processes.ts';
 import type { ImageManifest } from '../built.ts';
-import { type CpioEntry, cpioFile, encodeCpio } from '../formats/cpio.ts';
+import { afterCpio, type CpioEntry, cpioFile, encodeCpio } from '../formats/cpio.ts';
 import {
   formatModulesAlias,
   formatModulesDep,
@@ -19,6 +20,7 @@ import { imagesSource } from '../recipe.ts';
 import { publicKeyPath } from '../sign.ts';
 import { appletPaths } from './busybox.ts';
 import { findFirmware } from './firmware.ts';
+import { microcodeArchive } from './microcode.ts';
 
 const busyboxPath = 'bin/busybox';
 
@@ -93,7 +95,12 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   // thread, because the number of threads must not show in the output.
   const bytes = await run('zstd', ['-12', '--single-thread', '-q', '-c'], { input: archive, signal: options.signal });
   const about = { modules: chosen.length, unpackedBytes: archive.length, choice: options.modules, lacksFirmware: firmware.lacking };
-  return { bytes, about };
+  return { bytes: Buffer.concat([microcodeArchive(options.firmwareDirectory, options.epoch), bytes]), about };
+}
+
+/** Returns the main cpio archive of an initramfs file, without the microcode. Throws `program.*`. */
+export function unpackInitramfs(path: string, options: Pick<RunOptions, 'signal'> = {}): Promise<Buffer> {
+  return run('zstd', ['--decompress', '--stdout', '--quiet'], { ...options, input: afterCpio(readFileSync(path)) });
 }
 
 /**
@@ -101,7 +108,7 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
  * `image.damaged`, `program.*`.
  */
 export async function extractBusybox(initramfs: string, output: string, signal: AbortSignal): Promise<void> {
-  const archive = await run('zstd', ['--decompress', '--stdout', '--quiet', '--', initramfs], { signal });
+  const archive = await unpackInitramfs(initramfs, { signal });
   const busybox = cpioFile(archive, busyboxPath);
   if (busybox === undefined) throw new FarmError('image.damaged', `${initramfs} has no busybox`, 'build the image again');
   writeFileSync(output, busybox, { mode: 0o755 });

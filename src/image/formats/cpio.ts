@@ -63,6 +63,13 @@ export function cpioFile(archive: Buffer, path: string): Buffer | undefined {
   return undefined;
 }
 
+/** Returns what follows an archive of `encodeCpio` at the start of `bytes`, or all of them if none is there. */
+export function afterCpio(bytes: Buffer): Buffer {
+  const trailer = cpioFile(bytes, 'TRAILER!!!');
+  if (trailer === undefined) return bytes;
+  return bytes.subarray(Math.ceil((trailer.byteOffset - bytes.byteOffset) / archiveBlock) * archiveBlock);
+}
+
 /** Appends a record: magic, the fields, the name's length, a checksum that newc leaves 0, the name, the data; name and data are padded to four bytes. */
 function pushRecord(parts: Uint8Array[], fields: readonly number[], path: string, data: Uint8Array): void {
   const name = Buffer.from(`${path}\0`, 'latin1');

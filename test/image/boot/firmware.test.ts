@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { findFirmware } from '../../../src/image/boot/firmware.ts';
-import { buildInitramfs } from '../../../src/image/boot/initramfs.ts';
+import { buildInitramfs, type InitramfsOptions, unpackInitramfs } from '../../../src/image/boot/initramfs.ts';
+import { cpioFile } from '../../../src/image/formats/cpio.ts';
 
 let top: string;
 beforeEach(() => {
@@ -67,13 +68,8 @@ describe('the firmware of modules', () => {
 
 const busybox = ['/bin/busybox', '/usr/bin/busybox'].find((path) => existsSync(path));
 
-test.skipIf(busybox === undefined)('an initramfs has the firmware of its modules in /lib/firmware, and the names of modules without firmware', async () => {
-  write('modules/kernel/bnx2.ko', module('bnx2/a.fw'));
-  write('modules/kernel/bna.ko', module('ctfw.bin'));
-  write('modules/modules.dep', 'kernel/bnx2.ko:\nkernel/bna.ko:\n');
-  for (const table of ['builtin', 'softdep', 'alias']) write(`modules/modules.${table}`, '');
-  write('firmware/bnx2/a.fw', 'what the card runs');
-  const { bytes, about } = await buildInitramfs({
+function initramfsOptions(): InitramfsOptions {
+  return {
     moduleFile: (path) => join(top, 'modules', path),
     release: '6.12.1',
     firmwareDirectory: join(top, 'firmware'),
@@ -84,7 +80,30 @@ test.skipIf(busybox === undefined)('an initramfs has the firmware of its modules
     epoch: 0,
     onProgress: () => {},
     signal: new AbortController().signal,
-  });
+  };
+}
+
+test.skipIf(busybox === undefined)('an initramfs has the firmware of its modules in /lib/firmware, and the names of modules without firmware', async () => {
+  write('modules/kernel/bnx2.ko', module('bnx2/a.fw'));
+  write('modules/kernel/bna.ko', module('ctfw.bin'));
+  write('modules/modules.dep', 'kernel/bnx2.ko:\nkernel/bna.ko:\n');
+  for (const table of ['builtin', 'softdep', 'alias']) write(`modules/modules.${table}`, '');
+  write('firmware/bnx2/a.fw', 'what the card runs');
+  const { bytes, about } = await buildInitramfs(initramfsOptions());
   expect(about).toMatchObject({ modules: 2, choice: 'all', lacksFirmware: ['bna'] });
   expect(execFileSync('zstd', ['-dcq'], { input: bytes, maxBuffer: 1e8 }).toString('latin1')).toMatch(/lib\/firmware\/bnx2\/a\.fw\0+what the card runs/);
+});
+
+test.skipIf(busybox === undefined).each([1, 5, 9, 13])('microcode is uncompressed, first and aligned, with %i bytes for AMD', async (size) => {
+  for (const table of ['dep', 'builtin', 'softdep', 'alias']) write(`modules/modules.${table}`, '');
+  write('firmware/amd-ucode/microcode_amd_fam17h.bin', 'a'.repeat(size));
+  write('firmware/amd-ucode/microcode_amd_fam17h.bin.asc', 'signature');
+  write('firmware/intel-ucode/06-3c-03.initramfs', '<haswell>');
+  for (const name of ['06-97-02', '06-97-05']) write(`firmware/intel-ucode/${name}`, '<alder lake>');
+  const { bytes } = await buildInitramfs(initramfsOptions());
+  expect(String(cpioFile(bytes, 'kernel/x86/microcode/AuthenticAMD.bin'))).toBe('a'.repeat(size));
+  expect(String(cpioFile(bytes, 'kernel/x86/microcode/GenuineIntel.bin'))).toBe('<haswell><alder lake>');
+  expect(bytes.indexOf('<haswell>') % 16).toBe(0);
+  write('initramfs', bytes);
+  expect(String(cpioFile(await unpackInitramfs(join(top, 'initramfs')), 'init'))).toMatch(/^#!/);
 });
