@@ -22,6 +22,22 @@ const packages: ReadonlyMap<string, string> = new Map([
   ...Object.entries({ depmod: 'kmod', ip: 'iproute2', mcopy: 'mtools', mformat: 'mtools', mksquashfs: 'squashfs-tools', xz: 'xz-utils' }),
 ]);
 
+/** The error `program.failed`. */
+export class ProgramError extends FarmError {
+  /** The exit status, or the name of the signal that killed the program. */
+  readonly exitStatus: number | string;
+  /** The last lines of its standard error. */
+  readonly stderr: readonly string[];
+
+  constructor(command: string, args: readonly string[], exitStatus: number | string, stderr: readonly string[]) {
+    const quote = stderr.join('\n  ');
+    const message = `${command} ended with ${exitStatus}${quote === '' ? '' : `:\n  ${quote}`}`;
+    super('program.failed', message, `the call was: ${[command, ...args].join(' ').slice(0, 400)}`);
+    this.exitStatus = exitStatus;
+    this.stderr = stderr;
+  }
+}
+
 /** Returns true if a directory of PATH has the program. */
 export function isInstalled(program: string): boolean {
   const { PATH = '' } = process.env;
@@ -56,7 +72,7 @@ export async function run(command: string, args: readonly string[], options: Run
   });
   child.stdin.on('error', () => {}); // a program that ends without reading its input is judged by its exit status
   child.stdin.end(options.input);
-  const status = await new Promise<string>((resolve, reject) => {
+  const status = await new Promise<number | string>((resolve, reject) => {
     child.on('error', (error) => {
       if (options.signal?.aborted === true) return reject(options.signal.reason); // the signal's reason says more than Node's AbortError
       const missing = systemCode(error) === 'ENOENT';
@@ -71,16 +87,11 @@ export async function run(command: string, args: readonly string[], options: Run
           : error,
       );
     });
-    child.on('close', (code, signal) => resolve(signal === null ? String(code) : signal));
+    child.on('close', (code, signal) => resolve(code ?? String(signal)));
   });
-  if (status !== '0') {
+  if (status !== 0) {
     if (partial !== '') errors.push(partial);
-    const quote = errors.slice(-quotedLines).join('\n  ');
-    throw new FarmError(
-      'program.failed',
-      `${command} ended with ${status}${quote === '' ? '' : `:\n  ${quote}`}`,
-      `the call was: ${[command, ...args].join(' ').slice(0, 400)}`,
-    );
+    throw new ProgramError(command, args, status, errors.slice(-quotedLines));
   }
   return Buffer.concat(stdout);
 }

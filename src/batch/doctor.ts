@@ -4,7 +4,11 @@ import { FarmError } from '../base/errors.ts';
 import type { Farm } from '../farm/config/farm.ts';
 import { foldNames } from '../farm/config/host-range.ts';
 import type { Finding } from '../farm/explain/finding.ts';
+import type { NodeStatus } from '../farm/machines/status.ts';
 import { accountClashes } from './accounts.ts';
+import { confLines } from './conf-lines.ts';
+import { readFiles } from './kept-files.ts';
+import { hardwareOfNode, lossOf, readKnownHardware } from './known-hardware.ts';
 import { isOrdinary, type SlurmNode } from './node-states.ts';
 import { batchPlaces } from './places.ts';
 import { answers, slurmNodes } from './slurm.ts';
@@ -13,23 +17,36 @@ import { type Refusal, readTroubles, refusalLife } from './troubles.ts';
 
 const check = 'batch';
 
+/** Without SrunPortRange, srun listens on any free port. */
+const suggestedSrunPorts = '60001-63000';
+
 function warning(says: string, remedy: string | undefined): Finding {
   return { check, state: 'warn', says, ...(remedy === undefined ? {} : { remedy }) };
 }
 
 /** Returns no finding for a farm without a queue. */
-export async function batchFindings(farm: Farm, now: number): Promise<readonly Finding[]> {
+export async function batchFindings(farm: Farm, statuses: readonly NodeStatus[], now: number): Promise<readonly Finding[]> {
   if (farm.batch === undefined) return [];
   const clashes = accountClashes(farm).map((says) => warning(says, "jobs run by number: give the user the server's name and uid in farm.yaml"));
   try {
-    return [...(await queueFindings(farm, now)), ...clashes];
+    return [...(await queueFindings(farm, statuses, now)), ...clashes];
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;
     return [warning(error.message, error.hint), ...clashes];
   }
 }
 
-async function queueFindings(farm: Farm, now: number): Promise<readonly Finding[]> {
+/** Names the ports of the queue if the server's firewall has `rules` that drop packets by default. */
+export function batchFirewallFindings(farm: Farm, rules: readonly string[] = []): readonly Finding[] {
+  if (farm.batch === undefined || rules.length === 0) return [];
+  const lines = confLines(readFiles(batchPlaces(farm.directory).own), 'slurm.conf');
+  const settings = new Map(lines.flatMap(({ values }) => [...values]));
+  const ports = `${settings.get('slurmctldport') ?? 6817}/tcp ${settings.get('srunportrange') ?? suggestedSrunPorts}/tcp`;
+  const setRange = settings.has('srunportrange') ? '' : `, and add SrunPortRange=${suggestedSrunPorts} to batch/conf/slurm.conf`;
+  return [warning('the firewall may block slurmctld and srun', `let in from the nodes: ${ports}${setRange}`)];
+}
+
+async function queueFindings(farm: Farm, statuses: readonly NodeStatus[], now: number): Promise<readonly Finding[]> {
   const { nodes, release } = slurmImages(farm);
   const { troubles } = batchPlaces(farm.directory);
   const { failures, refusals } = readTroubles(troubles);
@@ -47,7 +64,7 @@ async function queueFindings(farm: Farm, now: number): Promise<readonly Finding[
     ...failed,
     ...(outside.length === 0 ? [] : [warning(`${foldNames(outside)}: not in the queue, as the image has no Slurm`, 'farm image build, with its recipe')]),
     ...refusalFindings(farm, recent),
-    ...drainedFindings(inSlurm),
+    ...drainedFindings(inSlurm, nodesWithLostHardware(farm, statuses)),
   ];
 }
 
@@ -67,13 +84,24 @@ function refusalFindings({ nodes }: Pick<Farm, 'nodes'>, refusals: readonly Refu
   return [...ofNodes, warning('a machine that is no node of this farm asks its queue, and munge refuses it', remedy)];
 }
 
-function drainedFindings(nodes: readonly SlurmNode[]): readonly Finding[] {
+function nodesWithLostHardware(farm: Farm, statuses: readonly NodeStatus[]): ReadonlySet<string> {
+  const known = readKnownHardware(batchPlaces(farm.directory).hardware);
+  const reported = new Map(statuses.map(({ name, agent }) => [name, agent?.hardware]));
+  const reduced = farm.nodes.filter((node) => {
+    const [before, now] = [hardwareOfNode(known, node), reported.get(node.name)];
+    return before !== undefined && now !== undefined && lossOf(before, now) !== undefined;
+  });
+  return new Set(reduced.map(({ name }) => name));
+}
+
+function drainedFindings(nodes: readonly SlurmNode[], withLostHardware: ReadonlySet<string>): readonly Finding[] {
   const reasons = new Set(nodes.flatMap(({ reason }) => (reason === undefined || isOrdinary(reason) ? [] : [reason])));
   return [...reasons].map((reason) => {
-    const names = foldNames(nodes.filter((node) => node.reason === reason).map(({ name }) => name));
+    const drained = nodes.filter((node) => node.reason === reason).map(({ name }) => name);
+    const names = foldNames(drained);
     return warning(
       `${names}: takes no jobs: ${reason}`,
-      reason.includes(', and had ') ? `mend the PC, or: farm batch accept ${names}` : `scontrol show node ${names}`,
+      drained.every((name) => withLostHardware.has(name)) ? `mend the PC, or: farm batch accept ${names}` : `scontrol show node ${names}`,
     );
   });
 }

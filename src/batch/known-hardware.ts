@@ -33,7 +33,7 @@ export function hardwareOfNode(known: KnownHardware, node: Node): Hardware | und
 }
 
 /** Throws `batch.damaged`. */
-function readKnownHardware(path: string): KnownHardware {
+export function readKnownHardware(path: string): KnownHardware {
   if (!existsSync(path)) return new Map();
   try {
     return readJson(readFileSync(path, 'utf8'), (value) => new Map([...fields(value, 'the file')].map(([machine, has]) => [machine, readHardware(has)])));

@@ -2,7 +2,10 @@
 import type { Hardware } from '../cluster/messages/server/facts.ts';
 import { type Farm, type Node, serverName } from '../farm/config/farm.ts';
 import { foldNames } from '../farm/config/host-range.ts';
+import { confLines } from './conf-lines.ts';
+import { gpusByNode } from './gres.ts';
 import { cpusOf, hardwareOfNode, type KnownHardware } from './known-hardware.ts';
+import { checkNodeReferences } from './node-references.ts';
 
 /** Texts of files by their names. */
 export type Files = ReadonlyMap<string, string>;
@@ -20,24 +23,33 @@ const everyNode = 'all';
 const bootSeconds = 600;
 const shutdownSeconds = 60;
 
-/** Returns all files of Slurm's /etc/slurm. `nodes` are those in the queue, and `own` the files of batch/conf/. */
+/** Returns all files of Slurm's /etc/slurm. `nodes` are those in the queue, and `own` the files of batch/conf/. Throws `batch.conf`. */
 export function slurmFiles(farm: Farm, nodes: readonly Node[], known: KnownHardware, own: Files): Files {
+  const names = nodes.map(({ name }) => name);
+  checkNodeReferences(confLines(own, 'slurm.conf'), names);
+  const gpus = gpusByNode(confLines(own, 'gres.conf'), names);
   const files = new Map(own);
   const render = (name: string, settings: readonly Setting[], more: readonly string[] = []): void => {
     const theirs = own.get(name);
-    if (theirs !== undefined) files.set(`own-${name}`, theirs);
+    if (theirs !== undefined) files.set(`own-${name}`, withEfficiencyCores(theirs));
     // Slurm complains of a key that stands twice, in every command.
     const kept = settings.filter(([key]) => !setsKey(theirs, key)).map(([key, value]) => `${key}=${value}`);
     const head = `# Made by farm, and made anew at every change. Your own lines belong into batch/conf/${name} of the farm.`;
     files.set(name, `${[head, ...kept, ...more, ...(theirs === undefined ? [] : [`Include own-${name}`])].join('\n')}\n`);
   };
-  const nodeLines = nodes.map((node) => nodeLine(node, hardwareOfNode(known, node)));
-  render('slurm.conf', [...farmSettings(farm), ...powerSettings(farm)], [...nodeLines, ...partitionLines(nodes, known, own.get('slurm.conf'))]);
+  const nodeLines = nodes.map((node) => nodeLine(node, hardwareOfNode(known, node), gpus.get(node.name)));
+  const gresTypes: readonly Setting[] = gpus.size === 0 ? [] : [['GresTypes', 'gpu']];
+  render('slurm.conf', [...farmSettings(farm), ...powerSettings(farm), ...gresTypes], [...nodeLines, ...partitionLines(nodes, known, own.get('slurm.conf'))]);
   render('cgroup.conf', [
     ['ConstrainCores', 'yes'],
     ['ConstrainRAMSpace', 'yes'],
   ]);
   return files;
+}
+
+/** An administrator's SlurmdParameters replace those of farm, so `allow_ecores` is added to them. */
+function withEfficiencyCores(text: string): string {
+  return text.replace(/^[ \t]*SlurmdParameters[ \t]*=[ \t]*"?/gim, '$&allow_ecores,');
 }
 
 /** Returns true if a line of `text` begins with the key, and with this value if one is given. */
@@ -53,6 +65,8 @@ function farmSettings(farm: Farm): readonly Setting[] {
     ['ClusterName', 'farm'], // not the farm's name: slurmctld refuses its saved jobs after a change of this one
     ['SlurmctldHost', `${serverName(farm)}(${farm.networks[0]?.server})`],
     ['SlurmctldParameters', 'enable_configless'],
+    // Agents count efficiency cores. If slurmd did not, it would report too few CPUs and its node would be drained.
+    ['SlurmdParameters', 'allow_ecores'],
     ['CommunicationParameters', 'NoCtldInAddrAny'],
     ['SlurmUser', 'slurm'],
     ['StateSaveLocation', savedPath],
@@ -84,11 +98,12 @@ function powerSettings({ batch }: Farm): readonly Setting[] {
 }
 
 /** A node that has never booted is in the queue with the least hardware, so that its slurmd finds itself at once; it is drained until it has reported. */
-function nodeLine(node: Node, hardware: Hardware | undefined): string {
+function nodeLine(node: Node, hardware: Hardware | undefined, gpus: string | undefined): string {
   const { sockets = 1, cores = 1, threads = 1, memoryMiB = 1, features = [] } = hardware ?? {};
   const processors = `Sockets=${sockets} CoresPerSocket=${cores} ThreadsPerCore=${threads}`;
   const named = new Set([...groupsOf(node), ...features]);
-  return `NodeName=${node.name} NodeAddr=${node.address} ${processors} RealMemory=${memoryMiB} Features=${[...named].join(',')}`;
+  const gres = gpus === undefined ? '' : ` Gres=${gpus}`;
+  return `NodeName=${node.name} NodeAddr=${node.address} ${processors} RealMemory=${memoryMiB} Features=${[...named].join(',')}${gres}`;
 }
 
 function groupsOf({ profile, tags }: Node): readonly string[] {

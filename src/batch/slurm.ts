@@ -1,7 +1,6 @@
 // Asks the running Slurm about nodes and jobs, and gives it orders, by the server's own commands.
 import { join } from 'node:path';
-import { FarmError } from '../base/errors.ts';
-import { run } from '../base/processes.ts';
+import { ProgramError, run } from '../base/processes.ts';
 import type { SlurmNode, StateChange } from './node-states.ts';
 import { batchPlaces } from './places.ts';
 
@@ -22,7 +21,7 @@ export async function answers(farm: string): Promise<boolean> {
     return (await slurm(farm, 'scontrol', ['ping'])).some((line) => line.includes(' is UP'));
   } catch (error) {
     // scontrol says on standard output that slurmctld is down, and on standard error what else is wrong.
-    if (error instanceof FarmError && error.message.endsWith(' ended with 1')) return false;
+    if (error instanceof ProgramError && error.exitStatus === 1 && error.stderr.length === 0) return false;
     throw error;
   }
 }

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { hardwareOf } from '../../src/agent/machine/hardware.ts';
 import { accountClashes } from '../../src/batch/accounts.ts';
+import { batchFirewallFindings } from '../../src/batch/doctor.ts';
 import { slurmFiles } from '../../src/batch/slurm-conf.ts';
 import { withSlurm } from '../../src/batch/slurm-image.ts';
 import { builtinOverlay } from '../../src/cli/package.ts';
@@ -60,6 +61,41 @@ describe('slurm.conf', () => {
     ]);
   });
 
+  it("makes slurmd count efficiency cores, also with the administrator's SlurmdParameters", () => {
+    expect(linesOf('batch: slurm')).toContain('SlurmdParameters=allow_ecores');
+    const files = slurmFiles(farmWith('batch: slurm'), [], known, new Map([['slurm.conf', 'SlurmdParameters=l3cache_as_socket']]));
+    expect(files.get('own-slurm.conf')).toBe('SlurmdParameters=allow_ecores,l3cache_as_socket');
+  });
+
+  it.each([
+    ['PartitionName=p Nodes=n[1,3-5]', 'slurm.conf:1: not in the queue: n[4-5]'],
+    ['partitionname=p \\\n nodes = "n1,n02"', 'slurm.conf:2: not in the queue: n02'],
+    ['Include sets.conf\nPartitionName=p Nodes=s', 'sets.conf:1: not in the queue: n9'],
+    ['NodeName=n1 Gres=gpu:1', 'already defined: n1'],
+    ['PartitionName=p Nodes=n[3-1]', 'slurm.conf:1: n[3-1]'],
+  ])('refuses %j', (text, error) => {
+    expect(() => linesOf('batch: slurm', { 'slurm.conf': text, 'sets.conf': 'NodeSet=s Nodes=n9' })).toThrow(error);
+  });
+
+  it.each([
+    'PartitionName=p Nodes=ALL MaxNodes=2 AllocNodes=login # Nodes=n9',
+    'PartitionName=p Nodes=""',
+    'NodeSet=unused Nodes=n9',
+    'PartitionName=p Nodes=s,x2\nNodeSet=s Feature=gpu\nNodeName=x[1-2]',
+  ])('accepts %j', (text) => {
+    expect(linesOf('batch: slurm', { 'slurm.conf': text })).toContain('Include own-slurm.conf');
+  });
+
+  it('has the GPUs of gres.conf', () => {
+    const gres = [
+      'NodeName=n1 Name=gpu Type=rtx File=/dev/nvidia[0-1]',
+      'NodeName=n1 Name=gpu Type=rtx File=/dev/nvidia2',
+      'NodeName=n[2,9] Name=gpu File=/dev/dri/renderD128',
+    ];
+    const lines = linesOf('batch: slurm', { 'gres.conf': gres.join('\n') }).filter((line) => line.includes('Gres'));
+    expect(lines.map((line) => line.replace(/ .* /, ' '))).toEqual(['GresTypes=gpu', 'NodeName=n1 Gres=gpu:rtx:3', 'NodeName=n2 Gres=gpu:1']);
+  });
+
   it('lets nodes sleep if farm.yaml says so', () => {
     expect(linesOf('batch: { queue: slurm, sleep_after: 30m }')).toContain('SuspendTime=1800');
   });
@@ -111,4 +147,10 @@ it.each([
     return `processor\t: ${index}\nvendor_id\t: GenuineIntel\nphysical id\t: ${socket}\ncore id\t\t: ${core}\nflags\t\t: fpu avx avx512fp16\n\n`;
   });
   expect(hardwareOf(cpuinfo.join(''), 2 ** 30)).toEqual({ ...counts, memoryMiB: 1024, features: ['intel', 'avx'] });
+});
+
+it("the doctor names Slurm's ports if the farm has both a queue and a firewall", () => {
+  expect(batchFirewallFindings(farmWith('batch: slurm'), ['policy drop'])[0]?.remedy).toContain('6817/tcp 60001-63000/tcp, and add SrunPortRange');
+  expect(batchFirewallFindings(farmWith('batch: slurm'), [])).toEqual([]);
+  expect(batchFirewallFindings(farmWith(''), ['policy drop'])).toEqual([]);
 });

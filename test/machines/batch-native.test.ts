@@ -71,7 +71,11 @@ describe('the queue', () => {
   });
 
   it('forgets a node that is removed, and the doctor takes it for one of another farm', async () => {
+    queue.addToSlurmConf('PartitionName=second Nodes=n2\n');
+    await expect.poll(() => queue.root('sinfo -h -p second -o %N'), patience).toBe('n2');
     await queue.root("sed -i '/^ *n2:/d' farm.yaml");
+    await doctor().toMatch(/slurmctld \S+ answers.*batch\/conf\/slurm.conf:\d+: not in the queue: n2/s);
+    queue.addToSlurmConf('');
     await states().toBe('n1 idle none');
     await doctor().toMatch(/^warn +batch +a machine that is no node of this farm asks its queue/m);
   });

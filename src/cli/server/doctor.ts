@@ -1,7 +1,7 @@
 // farm doctor: looks for anything that would keep nodes from booting, before they try.
 import { Command } from 'commander';
 import { backupFindings } from '../../backup/last-backup.ts';
-import { batchFindings } from '../../batch/doctor.ts';
+import { batchFindings, batchFirewallFindings } from '../../batch/doctor.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { withAccounts } from '../../farm/config/server-account-files.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
@@ -34,7 +34,7 @@ export function doctorCommand(): Command {
       const facts = await gatherFacts(farm, serving, process.getuid?.() === 0, faults);
       const ofNodes = serving ? nodeFindings(nodes, Date.now()) : [];
       const homes = facts.serverAccounts?.kind === 'failed' ? [] : homeFindings(withAccounts(farm));
-      const queue = await batchFindings(farm, Date.now());
+      const queue = [...(await batchFindings(farm, nodes, Date.now())), ...batchFirewallFindings(farm, facts.firewall)];
       const findings = [
         programFinding(),
         ...diagnose(farm, { ...facts, damagedImages: damaged }),
