@@ -42,7 +42,7 @@ export interface Slot extends HeapItem {
 
 const never = Number.NEGATIVE_INFINITY;
 
-export function newSlot(pool: PoolAddresses, number: number): Slot {
+function newSlot(pool: PoolAddresses, number: number): Slot {
   return {
     number,
     address: ipv4FromNumber(number),
