@@ -57,7 +57,7 @@ files:
       . /run/farm/boot.env
       stage=${1:-up}
       while :; do
-          wget -q -T 3 -O /dev/null "http://$FARM_SERVER/stage?stage=$stage&mac=$FARM_MAC&detail=busybox,+Linux+$(uname -r | sed s/+/%2B/)" 2>/dev/null
+          sh /run/farm/report-stage "$FARM_SERVER" "$FARM_MAC" "$stage" "busybox, Linux $(uname -r)" 2>/dev/null
           [ "$stage" = up ] || exit 0
           sleep 5
       done

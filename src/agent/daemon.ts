@@ -229,7 +229,7 @@ export class Agent {
       runCommands(body);
       void applyCpuFeatures(body);
     };
-    return new Reporter({ ...to, interval: settings.reportInterval, report: () => this.currentReport(self), answered, log });
+    return new Reporter({ ...to, interval: settings.reportInterval, report: () => this.currentReport(self), key: () => key.keys[0], answered, log });
   }
 
   /** Starts the link, /mfs and migration. If that fails, the node remains a cluster member that runs no jobs. */

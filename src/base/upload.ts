@@ -13,6 +13,8 @@ export interface UploadPlace {
   readonly directory: string;
   /** Bytes on disk that all files in the directory may take together: see `onDisk`. */
   readonly limit: number;
+  /** False if files in the directory are never replaced. */
+  readonly replace?: boolean;
 }
 
 export interface UploadName extends UploadPlace {

@@ -9,6 +9,9 @@ export const mediaFiles = { ipxe: 'ipxe.krn', script: 'farm.ipx', menu: 'syslinu
 /** Lines with which SYSLINUX shows no prompt and takes no typed kernel arguments. */
 const noTypedArguments = 'NOESCAPE 1\nALLOWOPTIONS 0\n';
 
+/** Lines with which nobody gets GRUB's prompt, as after a boot that failed because the medium was pulled out. */
+const noGrubPrompt = 'set superusers=""\nexport superusers\n';
+
 /**
  * Returns the script that leads any machine to its own menu on the server, whichever DHCP server gave the address. There is no secret in it. A machine that is no
  * node yet asks again until somebody has let it in.
@@ -21,7 +24,7 @@ dhcp || goto wait
 chain --replace --autofree ${httpBase({ server, httpPort })}/boot/01-\${netX/mac:hexhyp}.ipxe ||
 echo ${server} has no menu for this machine. On the server: farm add-node \${netX/mac}
 :wait
-sleep 10
+sleep 10 ||
 ifclose
 goto again
 `;
@@ -48,6 +51,6 @@ export function wholeMediumTexts(medium: WholeMedium): { readonly rootName: stri
   return {
     rootName,
     syslinux: `${medium.consoleLogin === true ? '' : noTypedArguments}DEFAULT farm\nLABEL farm\n  LINUX /kernel\n  INITRD /initrd\n  APPEND ${args.join(' ')}\n`,
-    grub: `search --no-floppy --set=root --file /${rootName}\nlinux /kernel ${args.map(grubWord).join(' ')}\ninitrd /initrd\nboot\n`,
+    grub: `${medium.consoleLogin === true ? '' : noGrubPrompt}search --no-floppy --set=root --file /${rootName}\nlinux /kernel ${args.map(grubWord).join(' ')}\ninitrd /initrd\nboot\n`,
   };
 }

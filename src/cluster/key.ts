@@ -54,3 +54,8 @@ export function orderKey(farmKey: Buffer): Buffer {
 export function linkKey(farmKey: Buffer): Buffer {
   return derivedKey(farmKey, 'farm link');
 }
+
+/** Returns the key that signs an agent's reports to the server. */
+export function reportKey(farmKey: Buffer): Buffer {
+  return derivedKey(farmKey, 'farm report');
+}

@@ -5,6 +5,7 @@ import { takesNoMenu } from '../boot/plan.ts';
 import type { DhcpExchange } from '../dhcp/exchange.ts';
 import type { Node } from '../farm/config/farm.ts';
 import type { BootActions } from '../farm/machines/action-store.ts';
+import { seesDhcpOf } from '../farm/machines/overlay-access.ts';
 import type { Sightings } from '../farm/machines/sightings.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import type { BootFileBody, BootFiles } from './boot-files.ts';
@@ -34,13 +35,15 @@ export function handOut({ files, actions, sightings, live, clock }: HandOutParts
     if (found === undefined) return undefined;
     const { menuOf } = found;
     if (menuOf === undefined || !isOwn(menuOf, client)) {
-      sightings.reached(client, found.stage, found.detail);
+      sightings.fetched(client, found.stage, found.detail);
       return found.body;
     }
+    // A boot would have begun with DHCP. Should this be a loader all the same, it must not get an action that stays pending.
+    if (seesDhcpOf(menuOf) && sightings.sessions.isRunning(menuOf)) return files.find(path, client, actions.standing(menuOf.name) ?? menuOf.profile.boot)?.body;
     // The disk says that the action is used up before the menu goes out: after a crash in between, the machine loses its action, and never gets it twice.
     const action = await actions.menu(menuOf.name, clock.now());
     const menu = files.find(path, client, action ?? menuOf.profile.boot) ?? found;
-    sightings.reached(menuOf.address, menu.stage, menu.detail);
+    sightings.fetched(menuOf.address, menu.stage, menu.detail);
     return menu.body;
   };
 }

@@ -7,6 +7,7 @@ import type { HttpAnswer } from '../boot/http/answers.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
 import { tagClient } from '../farm/config/farm.ts';
 import type { Images } from '../farm/images/images.ts';
+import type { BootSessions } from '../farm/machines/boot-sessions.ts';
 import type { OverlayAccess } from '../farm/machines/overlay-access.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import { overlayArchive } from '../image/making/overlay-archive.ts';
@@ -23,10 +24,14 @@ const nodePath = /^\/boot\/(?:([a-z0-9-]+)|medium\/([\w.-]+\/[0-9a-f]{12}))\/(ov
 /** The User-Agent of busybox wget, which the initramfs of every version uses. */
 const initramfsUserAgent = 'Wget';
 
+/** Stands in for the reinstall program outside a boot. An initramfs that gets it proves its boot again, and retries. */
+const withheldProgram = Buffer.from('#!/bin/sh\necho "the server gives the reinstall program only to a booting node" >&2\nexit 1\n');
+
 interface NodeFileSources {
   readonly live: LiveFarm;
   readonly images: Images;
   readonly access: OverlayAccess;
+  readonly sessions: BootSessions;
 }
 
 /**
@@ -34,19 +39,23 @@ interface NodeFileSources {
  * has only the files that every user of the node can read. A boot medium knows no node's name, and has `medium/<image>/<version>` in its place.
  * Returns undefined if there is no such file for this client. Throws `FarmError` `overlay.size`, `image.*`.
  */
-export function nodeFile({ live, images, access }: NodeFileSources, request: HttpRequest, client: Ipv4): HttpAnswer | undefined {
+export function nodeFile({ live, images, access, sessions }: NodeFileSources, request: HttpRequest, client: Ipv4): HttpAnswer | undefined {
   const node = live.published.byAddress.get(client);
   const [, name, ofMedium, file, suffix] = nodePath.exec(request.path) ?? [];
   if (node === undefined || (ofMedium === undefined && name !== node.name)) return undefined;
   if (ofMedium !== undefined && images.image(ofMedium) === undefined)
     return { kind: 'error', status: 410, message: `the farm has no image ${ofMedium} any more`, hint: 'make the medium again: farm media iso --all' };
   const isSignature = suffix !== undefined;
-  if (file === 'reinstall') return bytesOrSignature(live, readIfThere(join(live.directory, reinstallFile)), isSignature);
+  if (file?.toLowerCase() === 'reinstall') {
+    const program = readIfThere(join(live.directory, reinstallFile));
+    const isWithheld = program !== undefined && !access.isBooting(node, sessions.registersKey(node));
+    return bytesOrSignature(live, isWithheld ? withheldProgram : program, isSignature);
+  }
 
   const version = ofMedium ?? images.current(node.profile.image);
   const base = version === undefined ? undefined : images.base(version);
   if (base === undefined) return undefined;
-  const withSecrets = isSignature ? access.wasGranted(node.name) : request.method === 'GET' && access.grant(node);
+  const withSecrets = isSignature ? access.wasGranted(node.name) : request.method === 'GET' && access.grant(node, sessions.registersKey(node, version));
   // An initramfs must not start a root that lacks its keys, as it would after a restart of the server. If it is refused, it asks DHCP and tries again.
   if (!withSecrets && request.headers['user-agent'] === initramfsUserAgent)
     return { kind: 'error', status: 403, message: `the server has not seen ${node.name} begin a boot`, hint: 'a node that boots tries again by itself' };

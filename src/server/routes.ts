@@ -7,14 +7,11 @@ import { FarmError, sentence } from '../base/errors.ts';
 import type { HttpAnswer } from '../boot/http/answers.ts';
 import type { HttpRequest, HttpRoutes } from '../boot/http/server.ts';
 import { menuRequest } from '../boot/search-order.ts';
-import { resultsPath } from '../cluster/messages/server/orders.ts';
-import { reportPath } from '../cluster/messages/server/report.ts';
 import { nameShape } from '../farm/config/farm.ts';
 import type { Images } from '../farm/images/images.ts';
 import { type JobsOptions, jobsPath, onJobs } from '../farm/jobs/jobs.ts';
 import { actionsPath } from '../farm/machines/action-orders.ts';
 import { type BootActions, parseActionCommand } from '../farm/machines/action-store.ts';
-import type { Sightings } from '../farm/machines/sightings.ts';
 import type { FarmStatus } from '../farm/machines/status.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import { holdPath } from '../farm/roots/held-moment.ts';
@@ -22,50 +19,44 @@ import { wipePath } from '../farm/roots/private-directories.ts';
 import type { Page } from '../page/page-parts.ts';
 import { ctlPath, onCtl } from './ctl.ts';
 import type { HandOut } from './handed-out.ts';
+import { type NodeCallParts, nodeCalls } from './node-calls.ts';
 import { nodeFile } from './node-files.ts';
 
-export interface RouteParts {
+export interface RouteParts extends NodeCallParts {
   readonly live: LiveFarm;
   readonly images: Images;
   readonly status: () => FarmStatus;
   readonly page: Page;
-  readonly actions: BootActions;
-  readonly sightings: Sightings;
   readonly handOut: HandOut;
-  readonly clock: Clock;
   readonly wipe: (node: string) => Promise<void>;
   readonly hold: () => Promise<void>;
   readonly jobs: JobsOptions;
 }
-
-const stagePath = '/stage';
 
 /** Milliseconds that a command waits for the server to read what the command before it has changed. */
 const reloadPatience = 3000;
 
 /** Returns true for the reports that every node sends every few seconds. These requests are not logged; news in them is. */
 export function isRoutine(path: string): boolean {
-  return path === reportPath || path === resultsPath || path === stagePath;
+  return nodeCalls.has(path);
 }
 
-export function farmRoutes({ live, images, status, page, actions, sightings, handOut, clock, wipe, hold, jobs }: RouteParts): HttpRoutes {
+export function farmRoutes({ live, images, status, page, actions, sightings, handOut, clock, release, wipe, hold, jobs }: RouteParts): HttpRoutes {
   const byName = (request: HttpRequest): HttpAnswer | undefined => {
     if (request.path === '/status') return { kind: 'json', value: status() };
     return request.path === '/healthz' ? { kind: 'text', text: 'ok\n' } : undefined;
   };
 
   /** Takes the report of a node about itself. */
-  const told = (request: HttpRequest, client: Ipv4): HttpAnswer => {
+  const told = (request: HttpRequest, client: Ipv4): HttpAnswer | Promise<HttpAnswer> | undefined => {
     const node = live.published.byAddress.get(client);
     if (node === undefined) return { kind: 'error', status: 403, message: `${client} is no node of this farm` };
-    actions.note(node.name, 'running', clock.now());
-    if (request.path === resultsPath) return sightings.takeResults(request, node);
-    return request.path === reportPath ? sightings.takeReport(request, node) : sightings.takeStage(request, node);
+    return nodeCalls.get(request.path)?.({ sightings, actions, clock, release }, request, node);
   };
 
   const file = async (request: HttpRequest, client: Ipv4): Promise<HttpAnswer | undefined> => {
     const path = request.path.slice(1);
-    const own = nodeFile({ live, images, access: sightings.overlayAccess }, request, client);
+    const own = nodeFile({ live, images, access: sightings.overlayAccess, sessions: sightings.sessions }, request, client);
     if (own !== undefined) return own;
     // ROMs that take no menu know TFTP only. A request by HTTP must not use up a boot action.
     if (menuRequest(path)?.menu === 'nbi') return { kind: 'error', status: 404, message: 'Net boot images go out by TFTP' };

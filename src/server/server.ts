@@ -115,7 +115,7 @@ class FarmServer implements Service {
     live.onPublish(({ overlay }) => this.images.replaceOverlay(overlay));
     this.imageWatch = new ImageWatch(live, this.images, log);
     this.homeWatch = new HomeWatch(live, this.images, log);
-    this.sightings = new Sightings(live, clock, log);
+    this.sightings = new Sightings(live, clock, log, ({ profile }) => this.images.current(profile.image));
     this.actions = new BootActions(live, log);
     this.registrar = new Registrar({ live, log, clock });
     this.leases = openLeases({
@@ -133,7 +133,18 @@ class FarmServer implements Service {
     const status = () => this.status();
     const page = options.openPage({ live, status, reportOf: (node) => sightings.reportOf(node), ask: orders.jobs.ask });
     this.page = page;
-    this.routes = farmRoutes({ live, images: this.images, status, page, actions, sightings, handOut: handed, clock, ...orders });
+    this.routes = farmRoutes({
+      live,
+      images: this.images,
+      status,
+      page,
+      actions,
+      sightings,
+      handOut: handed,
+      clock,
+      release: (address) => this.release(address),
+      ...orders,
+    });
     this.shared = {
       live,
       questions: dhcpQuestions(
@@ -271,7 +282,7 @@ class FarmServer implements Service {
   }
 
   private observe(exchange: DhcpExchange, sourcePort: number): void {
-    this.sightings.overlayAccess.noteDhcp(exchange, sourcePort);
+    if (!this.sightings.admitDhcp(exchange, sourcePort)) return;
     const { boots } = this.sightings.asked(exchange);
     this.noteAnswer(exchange, boots);
     const { name: node, address } = exchange.host ?? {};

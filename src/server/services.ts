@@ -65,7 +65,7 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
       },
       upload: async (path, client) => {
         const place = uploadPlace(live, client);
-        return place === undefined ? undefined : { ...place, name: path.slice(path.lastIndexOf('/') + 1), replace: true };
+        return place === undefined ? undefined : { ...place, name: path.slice(path.lastIndexOf('/') + 1) };
       },
       singlePort: tftp.singlePort,
       largestBlock: tftp.largestBlock,
@@ -121,9 +121,9 @@ export async function startLocalPage(page: Page, { live, log, clock }: Shared): 
 }
 
 /** Returns the directory for uploads of the node with this address; undefined if it may not send files. */
-function uploadPlace(live: LiveFarm, client: Ipv4): UploadPlace | undefined {
+function uploadPlace(live: LiveFarm, client: Ipv4): Required<UploadPlace> | undefined {
   const { byAddress, farm } = live.published;
   const node = byAddress.get(client);
   if (node === undefined || farm.upload === undefined) return undefined;
-  return { directory: join(uploadDirectory(live.directory), node.name), limit: farm.upload.limitBytes };
+  return { directory: join(uploadDirectory(live.directory), node.name), limit: farm.upload.limitBytes, replace: farm.upload.replace };
 }

@@ -21,5 +21,7 @@ it('the menu starts iPXE with the script, both under names that every disc can h
 it('a medium takes no typed kernel arguments, unless it has a whole image of a profile with console_login', () => {
   const medium = { server: ipv4('10.11.0.1'), httpPort: 80, kernelArgs: [], version: 'debian-13/0123456789ab', root: { sha256: 'ab', bytes: 1 } };
   for (const menu of [mediaMenu(), wholeMediumTexts(medium).syslinux]) expect(menu).toMatch(/^NOESCAPE 1\nALLOWOPTIONS 0\n/);
+  expect(wholeMediumTexts(medium).grub).toMatch(/^set superusers=""\n/);
+  expect(wholeMediumTexts({ ...medium, consoleLogin: true }).grub).not.toContain('superusers');
   expect(wholeMediumTexts({ ...medium, consoleLogin: true }).syslinux).toMatch(/^DEFAULT .* farm\.console_login /s);
 });

@@ -69,7 +69,8 @@ xargs() { case "$*" in *modprobe*) tr '\\0' '\\n' >>TOP/drivers ;; *) command xa
 mknod() { echo "$*" >>TOP/nodes; }
 uname() { echo 6.12; }
 hostname() { :; }
-wget() { :; }
+wget() { echo registered; }
+nc() { :; }
 `;
 
 /** Starts it: what it says, what it leaves for the agent, and the card's addresses at the end. */

@@ -8,6 +8,7 @@ import { loadFarm } from '../../src/farm/config/config.ts';
 import type { FarmStatus } from '../../src/farm/machines/status.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { farm, labOf, makeFarm, onConsole, until } from '../support/farm-under-test.ts';
+import { expectForgeryIgnored } from './forgery.ts';
 
 /** Three emulated machines share two cores with the server; a boot alone takes a third of this. */
 const bootSeconds = 300;
@@ -41,6 +42,8 @@ describe('two diskless machines with 512 MB each', () => {
     ]);
     for (const { reached } of nodes) expect(Object.keys(reached ?? {})).toEqual(['dhcp', 'menu', 'kernel', 'root', 'agent', 'up']);
   });
+
+  it('cannot be spoken for by their users', () => expectForgeryIgnored(lab, directory, 'n1'));
 
   it('say when they take jobs', async () => {
     await until(directory, ['n1', 'n2'], ({ agent }) => agent?.takesJobs === true, 120);

@@ -140,7 +140,7 @@ describe('the initramfs', () => {
   test('reports its stage to the server, and says why it cannot mount and what it does next', async () => {
     const urls: string[] = [];
     const server = createServer((request, response) => {
-      urls.push(request.url ?? '');
+      if (request.method === 'GET') urls.push(request.url ?? '');
       response.end();
       server.emit('stage');
     });

@@ -11,6 +11,7 @@ import { followFile } from '../../src/lab/follow.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import type { MachineOptions } from '../../src/lab/lab-plan.ts';
 import { farm, labOf, makeFarm, onConsole, until } from '../support/farm-under-test.ts';
+import { expectForgeryIgnored } from './forgery.ts';
 
 /** Two emulated machines share two cores with the server; UEFI's own network boot alone may take half a minute. */
 const bootSeconds = 240;
@@ -204,6 +205,7 @@ describe('a root in memory', () => {
     const download = `exec 3<>/dev/tcp/10.11.0.1/80; printf "GET /boot/ram/overlay.tar HTTP/1.0\\r\\n\\r\\n" >&3; cat <&3 >/tmp/overlay`;
     const counts = `grep -ac 'HTTP/1.1 200 OK' /tmp/overlay; grep -ac -e ${key} -e 'BEGIN OPENSSH PRIVATE' /tmp/overlay; rm /tmp/overlay`;
     expect(await onConsole(lab, 'ram', `bash -c '${download}'; ${counts}`)).toBe('1\n0');
+    await expectForgeryIgnored(lab, directory, 'ram');
   });
 
   it('needs the server no more, and its node reports to the one that comes back', async () => {

@@ -5,6 +5,7 @@ import { sentence, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { ordersBytesMax } from '../../cluster/messages/server/orders.ts';
 import { type AgentReport, reportPath } from '../../cluster/messages/server/report.ts';
+import { nonceHeader, signatureHeader, signReport, staleNonceStatus } from '../../cluster/messages/server/signature.ts';
 
 /** Time for the server to answer a report, in milliseconds. */
 const answerTimeout = 3000;
@@ -19,6 +20,8 @@ export interface ReporterOptions {
   /** Time between two reports, in milliseconds. */
   readonly interval: number;
   readonly report: () => AgentReport;
+  /** Returns the cluster's key, which signs the reports. */
+  readonly key: () => Buffer;
   /** Called with the body of each answer, in which the server may have orders. */
   readonly answered?: (body: string) => void;
   readonly log: Log;
@@ -43,6 +46,7 @@ export class Reporter {
   private failures = 0;
   private sentAt = Number.NEGATIVE_INFINITY;
   private isStopped = false;
+  private nonce = '';
 
   constructor(options: ReporterOptions) {
     this.options = options;
@@ -62,10 +66,19 @@ export class Reporter {
     clearTimeout(this.timer);
     this.inFlight?.abort();
     try {
-      await post(this.options, timeout, undefined);
+      await this.deliver(timeout, undefined);
     } catch (error) {
       this.options.log('warn', 'report.failed', { server: `${this.options.server}:${this.options.port}`, reason: sentence(error) });
     }
+  }
+
+  /** Sends a report, and settles when the server has accepted it. The first one after a start of either side is sent twice. */
+  private async deliver(timeout: number, signal: AbortSignal | undefined): Promise<void> {
+    let response = await post(this.options, this.nonce, timeout, signal);
+    if (response.status === staleNonceStatus) response = await post(this.options, response.nonce, timeout, signal);
+    this.nonce = response.nonce;
+    if (response.status < 200 || response.status >= 300) throw new Error(`the server answered ${response.status}`);
+    this.options.answered?.(response.text);
   }
 
   private schedule(delay: number): void {
@@ -79,7 +92,7 @@ export class Reporter {
     this.hasChanges = false;
     this.sentAt = performance.now();
     try {
-      await post(this.options, answerTimeout, abort.signal);
+      await this.deliver(answerTimeout, abort.signal);
       if (this.failures > 0) this.options.log('info', 'report.resumed', { after: this.failures });
       this.failures = 0;
     } catch (error) {
@@ -92,13 +105,21 @@ export class Reporter {
   }
 }
 
-/**
- * Sends a report, and settles when the server has accepted it (2xx). Each report has a connection of its own: 1,000 open connections would cost the server more
- * than 200 new ones in a second.
- */
-function post(options: ReporterOptions, timeout: number, signal: AbortSignal | undefined): Promise<void> {
+interface ReportResponse {
+  readonly status: number;
+  readonly nonce: string;
+  readonly text: string;
+}
+
+/** Posts a signed report on a connection of its own: 1,000 open ones would cost the server more than 200 new ones a second. */
+function post(options: ReporterOptions, nonce: string, timeout: number, signal: AbortSignal | undefined): Promise<ReportResponse> {
   const body = Buffer.from(JSON.stringify(options.report()));
-  const headers = { 'content-type': 'application/json', 'content-length': body.length };
+  const headers = {
+    'content-type': 'application/json',
+    'content-length': body.length,
+    [nonceHeader]: nonce,
+    [signatureHeader]: signReport(options.key(), nonce, body),
+  };
   const limit = AbortSignal.timeout(timeout);
   const either = signal === undefined ? limit : AbortSignal.any([limit, signal]);
   return new Promise((resolve, reject) => {
@@ -109,12 +130,7 @@ function post(options: ReporterOptions, timeout: number, signal: AbortSignal | u
         if (text.length > ordersBytesMax) answer.destroy(new Error('the answer does not end'));
       });
       answer.on('error', reject);
-      const { statusCode = 0 } = answer;
-      answer.on('end', () => {
-        if (statusCode < 200 || statusCode >= 300) return reject(new Error(`the server answered ${statusCode}`));
-        options.answered?.(text);
-        resolve();
-      });
+      answer.on('end', () => resolve({ status: answer.statusCode ?? 0, nonce: String(answer.headers[nonceHeader] ?? ''), text }));
     });
     call.on('error', (error) => reject(systemCode(error) === 'ABORT_ERR' ? new Error(`no answer within ${timeout} ms`) : error));
     call.end(body);

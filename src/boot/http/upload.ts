@@ -9,7 +9,7 @@ export type UploadTo = (client: Ipv4) => UploadPlace | undefined;
 
 export type Uploaded =
   | { readonly kind: 'kept'; readonly name: string; readonly bytes: number }
-  | { readonly kind: 'refused'; readonly status: 400 | 403 | 413; readonly message: string }
+  | { readonly kind: 'refused'; readonly status: 400 | 403 | 409 | 413; readonly message: string }
   /** The client went away; nothing is kept. */
   | { readonly kind: 'gone' };
 
@@ -17,7 +17,7 @@ export type Uploaded =
 const resource = /^\/uploads\/([\w+][\w.+-]{0,199})$/;
 
 /**
- * Stores the body of a PUT of `path`, in place of a file of the same name. `progress` is called with the bytes so far. Throws `upload.failed` when the file
+ * Stores the body of a PUT of `path`. `progress` is called with the bytes so far. Throws `upload.failed` when the file
  * cannot be written.
  */
 export async function takeUpload(place: UploadPlace | undefined, path: string, request: IncomingMessage, progress: (bytes: number) => void): Promise<Uploaded> {
@@ -28,13 +28,14 @@ export async function takeUpload(place: UploadPlace | undefined, path: string, r
     return await receive(place, name, request, progress);
   } catch (error) {
     if (error instanceof FarmError && error.code === 'upload.full') return { kind: 'refused', status: 413, message: error.message };
+    if (error instanceof FarmError && error.code === 'upload.exists') return { kind: 'refused', status: 409, message: error.message };
     const reason = systemCode(error) ?? 'see cause';
     throw new FarmError('upload.failed', `${place.directory}/${name} cannot be written: ${reason}`, 'make room, or mend permissions', error);
   }
 }
 
 async function receive(place: UploadPlace, name: string, request: IncomingMessage, progress: (bytes: number) => void): Promise<Uploaded> {
-  const file = await openUpload({ ...place, name, replace: true }, Number(request.headers['content-length'] ?? 0));
+  const file = await openUpload({ ...place, name, replace: place.replace ?? true }, Number(request.headers['content-length'] ?? 0));
   let bytes = 0;
   try {
     for await (const chunk of request.iterator({ destroyOnReturn: false })) {

@@ -52,7 +52,7 @@ export function checkedFarm(value: unknown, directory: string, plain: ReadonlyMa
       pageGroup: data.page?.group,
       tftp: { singlePort: data.tftp.single_port, largestBlock: data.tftp.largest_block },
       nfs: { processes: data.nfs.processes },
-      upload: upload === undefined ? undefined : { limitBytes: upload.limit },
+      upload: upload === undefined ? undefined : { limitBytes: upload.limit, replace: upload.replace },
       backup: { ...data.backup, passwordFile: resolve(directory, data.backup.passwordFile) },
       batch: data.batch,
       reserve: data.reserve,

@@ -158,7 +158,7 @@ export interface Farm {
   /** The number of processes that serve NFS; undefined for one for each core. */
   readonly nfs: { readonly processes: number | undefined };
   /** Space for all files that one node sends; undefined if nodes may send nothing. */
-  readonly upload: { readonly limitBytes: number } | undefined;
+  readonly upload: { readonly limitBytes: number; readonly replace: boolean } | undefined;
   /** Where backups go, and how many are kept. */
   readonly backup: BackupSetting;
   /** Settings of the batch queue; undefined if the farm has none. */

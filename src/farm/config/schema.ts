@@ -198,7 +198,7 @@ const tftpShape = z.strictObject({
   largest_block: z.int().min(512).max(65_464).optional(),
 });
 const nfsShape = z.strictObject({ processes: z.int().min(1).max(nfsProcessesMax).optional() });
-const uploadShape = z.strictObject({ limit: sizeSchema.default(1024 ** 3) });
+const uploadShape = z.strictObject({ limit: sizeSchema.default(1024 ** 3), replace: z.boolean().default(true) });
 
 /** The schema of a tag in `tags:`. Tags need not stand there. */
 const tagSettingsShape = z.strictObject({ vars: varsSchema.optional() });

@@ -44,6 +44,9 @@ const takenMax = 1000;
 /** Milliseconds between two journal lines for a loader that fails, and fetches its menu every few seconds. */
 const seenInterval = 60_000;
 
+/** A system has outlived a menu if it started at least this much earlier. The margin covers the two clocks' errors. */
+const uptimeMarginMs = 10_000;
+
 interface State {
   /** The actions of each machine, by `identityText`. */
   readonly ordered: Map<string, OrderedActions>;
@@ -134,6 +137,19 @@ export class BootActions {
     const machine = this.machineOf(node);
     const before = this.of(machine);
     if (afterEvent(before, { kind: event }, now) !== before) this.recordIfPossible({ at: now, node: machine, event }, node);
+  }
+
+  /** Returns the action that is ordered for every boot of this node; undefined if its profile decides. */
+  standing(node: string): BootAction | undefined {
+    return this.of(this.machineOf(node)).standing;
+  }
+
+  /** Makes a one-shot action pending again if the system ran before its menu was fetched: no loader has fetched it. */
+  restoreIfNotBooted(node: string, uptimeSeconds: number, now: number): void {
+    const machine = this.machineOf(node);
+    const { attempt, ...rest } = this.of(machine);
+    if (attempt === undefined || now < attempt.seen || uptimeSeconds * 1000 < now - attempt.seen + uptimeMarginMs) return;
+    this.recordIfPossible({ node: machine, ordered: { once: attempt.action, ...rest } }, node);
   }
 
   private recordIfPossible(entry: Entry, node: string): void {

@@ -2,17 +2,19 @@
 // The initramfs and a user's curl come from the same address, so the decision rests on what an unprivileged process cannot do.
 import type { Clock } from '../../base/clock.ts';
 import { reportInterval } from '../../cluster/messages/server/report.ts';
-import type { DhcpExchange } from '../../dhcp/exchange.ts';
-import { isInitramfs } from '../../dhcp/pxe.ts';
 import type { Node } from '../config/farm.ts';
 
-/** Only root can bind a port below this one. */
-const firstUnprivilegedPort = 1024;
-
 /** Time without a report after which a node's system counts as stopped. Raising it delays the quick reboot of a root in memory. */
-const stoppedAfterMs = 4 * reportInterval;
+export const stoppedAfterMs = 4 * reportInterval;
 
-type NodeOnNetwork = Pick<Node, 'name'> & { readonly network: Pick<Node['network'], 'dhcp'> & { readonly link: Pick<Node['network']['link'], 'kind'> } };
+type NodeOnNetwork = Pick<Node, 'name' | 'mac'> & {
+  readonly network: Pick<Node['network'], 'dhcp'> & { readonly link: Pick<Node['network']['link'], 'kind'> };
+};
+
+/** Returns true if the server gets the node's own DHCP requests, with their source port, and can tell whose they are. */
+export function seesDhcpOf({ mac, network }: NodeOnNetwork): boolean {
+  return network.link.kind === 'direct' && (network.dhcp === 'full' || (network.dhcp === 'proxy' && mac !== undefined));
+}
 
 export class OverlayAccess {
   private readonly clock: Clock;
@@ -29,11 +31,9 @@ export class OverlayAccess {
     this.startedAt = clock.now();
   }
 
-  /** Notes a DHCP request. The initramfs sends one before each attempt to get its root. */
-  noteDhcp({ client, host, relay }: Pick<DhcpExchange, 'client' | 'host' | 'relay'>, sourcePort: number): void {
-    // A relay agent sends every request from port 67, also that of a user.
-    if (host?.name === undefined || relay !== undefined) return;
-    if (isInitramfs(client) && sourcePort < firstUnprivilegedPort) this.booting.add(host.name);
+  /** Notes proof that a node is in its initramfs, which gives it before each attempt to get its root. */
+  noteBooting(node: string): void {
+    this.booting.add(node);
   }
 
   /** Notes that a node has left its initramfs. */
@@ -43,8 +43,8 @@ export class OverlayAccess {
   }
 
   /** Decides one request for overlay.tar. Returns true if the answer may have the secrets, which uses the permission of this boot up. */
-  grant(node: NodeOnNetwork): boolean {
-    if (!this.isBooting(node)) {
+  grant(node: NodeOnNetwork, registersKey: boolean): boolean {
+    if (!this.isBooting(node, registersKey)) {
       this.granted.delete(node.name);
       return false;
     }
@@ -58,9 +58,11 @@ export class OverlayAccess {
     return this.granted.has(node);
   }
 
-  private isBooting({ name, network }: NodeOnNetwork): boolean {
-    if (network.dhcp === 'full' && network.link.kind === 'direct') return this.booting.has(name);
-    // Here the server does not get the node's own DHCP requests. A running node reports every few seconds.
-    return this.clock.now() - (this.runningAt.get(name) ?? this.startedAt) > stoppedAfterMs;
+  /** Returns true if the node is in its initramfs. `registersKey`: that initramfs is known to register a boot key. */
+  isBooting(node: NodeOnNetwork, registersKey: boolean): boolean {
+    if (this.booting.has(node.name)) return true;
+    if (registersKey || seesDhcpOf(node)) return false;
+    // There may be no proof of this boot. A running node reports every few seconds.
+    return this.clock.now() - (this.runningAt.get(node.name) ?? this.startedAt) > stoppedAfterMs;
   }
 }

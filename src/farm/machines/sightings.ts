@@ -12,17 +12,19 @@ import { orderKey } from '../../cluster/key.ts';
 import { decodeResults } from '../../cluster/messages/server/orders.ts';
 import { type AgentReport, readReport, slowLink } from '../../cluster/messages/server/report.ts';
 import type { DhcpExchange } from '../../dhcp/exchange.ts';
-import { startsFromMedium } from '../../dhcp/pxe.ts';
+import { isInitramfs, startsFromMedium } from '../../dhcp/pxe.ts';
 import type { NfsEvent } from '../../nfs/exports.ts';
+import { lastPrivilegedPort } from '../../rpc/program.ts';
 import type { Node } from '../config/farm.ts';
 import type { LiveFarm } from '../published/live.ts';
 import { nodesKey } from '../published/values.ts';
+import { BootSessions } from './boot-sessions.ts';
 import { ClusterView } from './cluster-view.ts';
 import { CommonInstructions } from './common-instructions.ts';
 import { LastCards } from './last-cards.ts';
 import { Observatory } from './observatory.ts';
 import { type BootStage, beginsBoot, type SeenMachine } from './observed.ts';
-import { OverlayAccess } from './overlay-access.ts';
+import { OverlayAccess, seesDhcpOf } from './overlay-access.ts';
 import { type FarmStatus, farmStatus } from './status.ts';
 import { Orders } from './waiting-orders.ts';
 
@@ -52,6 +54,7 @@ export class Sightings {
   /** Orders of `farm ctl`, which agents get in the answers to their reports. */
   readonly orders: Orders;
   readonly overlayAccess: OverlayAccess;
+  readonly sessions: BootSessions;
   private readonly live: LiveFarm;
   private readonly clock: Clock;
   private readonly log: Log;
@@ -62,15 +65,50 @@ export class Sightings {
   private readonly orderKey: Buffer;
   private readonly cards: LastCards;
 
-  constructor(live: LiveFarm, clock: Clock, log: Log) {
+  constructor(live: LiveFarm, clock: Clock, log: Log, currentImage: (node: Node) => string | undefined) {
     this.live = live;
     this.clock = clock;
     this.log = log;
     this.observatory = new Observatory(live.directory, log);
     this.overlayAccess = new OverlayAccess(clock);
+    this.sessions = new BootSessions(live, currentImage, clock, log);
     this.orderKey = orderKey(nodesKey(live.key));
     this.orders = new Orders(this.orderKey, clock.now());
     this.cards = new LastCards(this.observatory.all());
+  }
+
+  /** Notes what a DHCP request proves. Returns false if a user may have forged it, so that it must change nothing. */
+  admitDhcp({ mac, host, client, relay, event }: DhcpExchange, sourcePort: number): boolean {
+    const { byName, byMac } = this.live.published;
+    const node = host?.name === undefined ? mac && byMac.get(mac) : byName.get(host.name);
+    if (node === undefined) return true;
+    // UEFI asks the boot server from port 4011, after a DISCOVER from port 68.
+    if (sourcePort > lastPrivilegedPort) return event === 'dhcp.boot-server' && !this.sessions.requiresSignature(node);
+    if (relay !== undefined) {
+      // A relay agent sends every request from port 67, also that of a user.
+      const expectsProof = node.network.link.kind === 'direct' || this.sessions.registersKey(node);
+      return !(expectsProof && this.sessions.isRunning(node));
+    }
+    if (isInitramfs(client)) this.overlayAccess.noteBooting(node.name);
+    if (isInitramfs(client) || client.loader !== 'none' || client.bootp) this.sessions.begin(node);
+    return true;
+  }
+
+  /** Notes the confirmed key of a node's initramfs. Returns `boots: true` if it is the first sign of this boot. */
+  registeredKey(node: Node, key: string): { readonly boots: boolean } {
+    const boots = runningStages.some((stage) => stage === this.machineOf(node)?.stage);
+    if (boots) this.reached(node.address, 'dhcp', 'initramfs');
+    this.sessions.begin(node, key);
+    this.overlayAccess.noteBooting(node.name);
+    return { boots };
+  }
+
+  /** Notes that a boot file was fetched for this address. While the node's system runs, that was one of its users. */
+  fetched(client: Ipv4, stage: BootStage, detail: string): void {
+    const node = this.live.published.byAddress.get(client);
+    if (node === undefined) return;
+    const isUser = seesDhcpOf(node) ? this.sessions.requiresSignature(node) : this.sessions.isRunning(node);
+    if (!isUser) this.reached(client, stage, detail);
   }
 
   /** Notes a DHCP message. Returns `boots: true` if it is the first message of a boot. */
@@ -191,6 +229,7 @@ export class Sightings {
 
   async close(): Promise<void> {
     await this.observatory.close();
+    await this.sessions.close();
   }
 
   /** Returns the card of a node of several that last had its address; undefined if none had it, or if the node has one card. */

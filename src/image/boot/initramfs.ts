@@ -81,6 +81,7 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   await addBusybox(options, add);
   add({ path: 'init', mode: 0o755, kind: 'file', data: readFileSync(join(imagesSource, 'initramfs/init')) });
   add({ path: 'etc/udhcpc.script', mode: 0o755, kind: 'file', data: readFileSync(join(imagesSource, 'initramfs/udhcpc.script')) });
+  add({ path: 'etc/report-stage', mode: 0o755, kind: 'file', data: readFileSync(join(imagesSource, 'initramfs/report-stage')) });
   if (options.modulus !== undefined) add({ path: publicKeyPath, mode: 0o644, kind: 'file', data: Buffer.from(`${options.modulus}\n`) });
   const modules = `lib/modules/${options.release}`;
   const plain = await plainModules(options, chosen);

@@ -60,6 +60,7 @@ describe('a reporter', () => {
       port: (server.address() as AddressInfo).port,
       interval: 50,
       report: () => report,
+      key: () => Buffer.alloc(32),
       log: (_level, event, fields) => {
         events.push(`${event} ${fields?.['reason'] ?? fields?.['after']}`);
         if (event === 'report.resumed') done();
@@ -76,7 +77,14 @@ describe('a reporter', () => {
     await once(server, 'listening');
     const events: string[] = [];
     const log = (_level: string, _event: string, fields?: Readonly<Record<string, unknown>>) => events.push(String(fields?.['reason']));
-    const reporter = new Reporter({ server: '127.0.0.1', port: (server.address() as AddressInfo).port, interval: 50, report: () => report, log });
+    const reporter = new Reporter({
+      server: '127.0.0.1',
+      port: (server.address() as AddressInfo).port,
+      interval: 50,
+      report: () => report,
+      key: () => Buffer.alloc(32),
+      log,
+    });
     await once(server, 'request');
     await reporter.farewell(100);
     expect(events).toEqual(['no answer within 100 ms']);

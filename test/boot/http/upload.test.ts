@@ -43,6 +43,13 @@ describe('a file that a node sends', () => {
     expect(readFileSync(join(directory, 'core'), 'utf8')).toBe('c'.repeat(80_000));
   });
 
+  it('leaves the one before if the farm replaces no uploads', async () => {
+    await world.close();
+    world = await startWorld({ upload: () => ({ directory, limit, replace: false }) });
+    expect([status(await put('core', 'a')), status(await put('core', 'b'))]).toEqual(['201', '409']);
+    expect(readFileSync(join(directory, 'core'), 'utf8')).toBe('a');
+  });
+
   it('may be empty', async () => {
     expect(status(await put('empty', ''))).toBe('201');
     expect(statSync(join(directory, 'empty')).size).toBe(0);

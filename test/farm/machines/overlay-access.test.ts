@@ -1,6 +1,6 @@
 // Tests which requests for overlay.tar get a node's secrets.
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { DhcpExchange } from '../../../src/dhcp/exchange.ts';
+import { mac } from '../../../src/base/addresses.ts';
 import { OverlayAccess } from '../../../src/farm/machines/overlay-access.ts';
 
 let now: number;
@@ -11,52 +11,40 @@ beforeEach(() => {
   access = new OverlayAccess({ now: () => now });
 });
 
-function request(vendorClass: string, relay?: string): DhcpExchange {
-  return { client: { vendorClass }, host: { name: 'n1' }, relay } as DhcpExchange;
-}
+describe.each([
+  ['full', false],
+  ['proxy', false],
+  ['off', true],
+] as const)('with dhcp: %s, boot key: %s', (dhcp, registersKey) => {
+  const n1 = { name: 'n1', mac: mac('52:54:00:00:00:01'), network: { dhcp, link: { kind: 'direct' } } } as const;
 
-describe('where farm answers DHCP itself', () => {
-  const n1 = { name: 'n1', network: { dhcp: 'full', link: { kind: 'direct' } } } as const;
-
-  it.each(['farm-initramfs', 'farm-medium'])('each DHCP exchange of %s is good for one request', (vendorClass) => {
+  it('each proof of a boot is good for one request', () => {
     for (let attempt = 0; attempt < 2; attempt++) {
-      access.noteDhcp(request(vendorClass), 68);
-      expect(access.grant({ ...n1, name: 'n2' })).toBe(false);
-      expect([access.grant(n1), access.wasGranted('n1')]).toEqual([true, true]);
-      expect([access.grant(n1), access.wasGranted('n1')]).toEqual([false, false]);
+      access.noteBooting('n1');
+      expect(access.grant({ ...n1, name: 'n2' }, registersKey)).toBe(false);
+      expect([access.grant(n1, registersKey), access.wasGranted('n1')]).toEqual([true, true]);
+      expect([access.grant(n1, registersKey), access.wasGranted('n1')]).toEqual([false, false]);
     }
   });
 
-  it.each([
-    ['from an unprivileged port', request('farm-initramfs'), 1024],
-    ['through a relay agent', request('farm-initramfs', '10.12.0.1'), 67],
-    ['of another DHCP client', request('dhcpcd-10'), 68],
-  ])('a request %s begins no boot', (_, exchange, port) => {
-    access.noteDhcp(exchange, port);
-    now += 3_600_000;
-    expect(access.grant(n1)).toBe(false);
-  });
-
-  it('a node that has started its root gets nothing, although it never fetched the overlay', () => {
-    access.noteDhcp(request('farm-initramfs'), 68);
+  it('a node that has started its root gets nothing, however long it is silent', () => {
+    access.noteBooting('n1');
     access.noteRunning('n1');
-    expect(access.grant(n1)).toBe(false);
+    now += 3_600_000;
+    expect(access.grant(n1, registersKey)).toBe(false);
   });
 });
 
-describe.each([
-  ['with proxy DHCP', { dhcp: 'proxy', link: { kind: 'direct' } }],
-  ['without DHCP', { dhcp: 'off', link: { kind: 'direct' } }],
-] as const)('%s', (_, network) => {
-  const n1 = { name: 'n1', network };
+describe('without DHCP and without a boot key', () => {
+  const n1 = { name: 'n1', network: { dhcp: 'off', link: { kind: 'direct' } } } as const;
 
   it('a node gets the secrets only after 20 s without a report, counted from the start of the server at the earliest', () => {
-    expect(access.grant(n1)).toBe(false);
+    expect(access.grant(n1, false)).toBe(false);
     now += 15_000;
     access.noteRunning('n1');
     now += 20_000;
-    expect(access.grant(n1)).toBe(false);
+    expect(access.grant(n1, false)).toBe(false);
     now += 1;
-    expect([access.grant(n1), access.grant(n1)]).toEqual([true, false]);
+    expect([access.grant(n1, false), access.grant(n1, false)]).toEqual([true, false]);
   });
 });

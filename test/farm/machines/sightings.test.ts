@@ -20,7 +20,7 @@ beforeAll(() => {
   const node = 'n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.10 }';
   writeFileSync(join(directory, 'farm.yaml'), `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nnodes:\n  ${node}\n`);
   live = new LiveFarm({ directory, builtinOverlay: top, programFiles: [], log: silentLog });
-  sightings = new Sightings(live, { now: () => 1000 }, silentLog);
+  sightings = new Sightings(live, { now: () => 1000 }, silentLog, () => undefined);
 });
 afterAll(async () => {
   await sightings.close();

@@ -1,0 +1,153 @@
+// Tracks which nodes sign in their current boot, and verifies their signatures. Kept in state/boot-sessions.
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import * as z from 'zod';
+import type { Clock } from '../../base/clock.ts';
+import { sentence } from '../../base/errors.ts';
+import { Journal } from '../../base/journal.ts';
+import type { Log } from '../../base/log.ts';
+import { signReport } from '../../cluster/messages/server/signature.ts';
+import { stateDirectory } from '../config/directory.ts';
+import type { Node } from '../config/farm.ts';
+import type { LiveFarm } from '../published/live.ts';
+import { nodesKey } from '../published/values.ts';
+import { checkedEntry } from './journal-entry.ts';
+import { seesDhcpOf, stoppedAfterMs } from './overlay-access.ts';
+
+const sessionSchema = z.object({
+  node: z.string(),
+  /** True once the node's system has signed. */
+  signed: z.boolean(),
+  /** The initramfs' key, the version of the node's image at that time, and the uptime in the last /stage call. */
+  boot: z.object({ key: z.string(), image: z.string().optional(), uptime: z.number() }).optional(),
+});
+type Session = z.infer<typeof sessionSchema>;
+
+const compactBytes = 1 << 20;
+
+/** The file with which an administrator replaces the cluster's key. */
+const ownKeyFile = 'overlays/root/etc/farm/key';
+
+/** Stages of the initramfs. They require no later signatures, because a reinstall program may call /stage itself. */
+const earlyStages = ['initramfs', 'failed'];
+
+/** `stale`: the signature is correct, but was used before or is out of date. */
+export type Verdict = 'valid' | 'stale' | 'invalid';
+
+export class BootSessions {
+  private readonly live: LiveFarm;
+  private readonly currentImage: (node: Node) => string | undefined;
+  private readonly clock: Clock;
+  private readonly log: Log;
+  private readonly journal: Journal<Session>;
+  private readonly clusterKey: Buffer;
+  private readonly startedAt: number;
+  private readonly sessions = new Map<string, Session>();
+  private readonly nonces = new Map<string, string>();
+  private readonly signedAt = new Map<string, number>();
+
+  constructor(live: LiveFarm, currentImage: (node: Node) => string | undefined, clock: Clock, log: Log) {
+    this.live = live;
+    this.currentImage = currentImage;
+    this.clock = clock;
+    this.log = log;
+    this.clusterKey = nodesKey(live.key);
+    this.startedAt = clock.now();
+    const path = join(stateDirectory(live.directory), 'boot-sessions');
+    const replay = (line: unknown): void => {
+      const session = checkedEntry(sessionSchema, path, line);
+      this.sessions.set(session.node, session);
+    };
+    this.journal = Journal.open<Session>(path, replay, (error) => this.logFailure(error));
+  }
+
+  /** Begins a new boot. The caller has proof that it is no unprivileged process that says so. */
+  begin(node: Node, key?: string): void {
+    const before = this.sessions.get(node.name);
+    this.nonces.delete(node.name);
+    if (key !== undefined) this.store({ node: node.name, signed: false, boot: { key, image: this.currentImage(node), uptime: 0 } });
+    else if (before?.signed === true || before?.boot !== undefined) this.store({ node: node.name, signed: false });
+  }
+
+  /** Returns true if the initramfs of this image version is known to register a key when the node boots. */
+  registersKey(node: Node, image = this.currentImage(node)): boolean {
+    return image !== undefined && this.sessions.get(node.name)?.boot?.image === image;
+  }
+
+  /** Returns true if unsigned calls must change nothing. If the next boot could pass unseen, that ends with silence. */
+  requiresSignature(node: Node): boolean {
+    return this.hasSigned(node) && (seesDhcpOf(node) || this.isRunning(node) || this.registersKey(node));
+  }
+
+  /** Returns true if the node's system has signed within the last few report intervals. */
+  isRunning(node: Node): boolean {
+    return this.hasSigned(node) && this.clock.now() - (this.signedAt.get(node.name) ?? this.startedAt) <= stoppedAfterMs;
+  }
+
+  /** Returns the nonce that the node's next report has to sign. */
+  nonce({ name }: Node): string {
+    const nonce = this.nonces.get(name) ?? randomBytes(16).toString('hex');
+    this.nonces.set(name, nonce);
+    return nonce;
+  }
+
+  /** Verifies an agent's report, and uses its nonce up. */
+  verifyReport(node: Node, nonce: string, signature: string, body: Buffer): Verdict {
+    const matches = (key: Buffer): boolean => isEqual(signReport(key, nonce, body), signature);
+    if (!matches(this.clusterKey) && !this.ownKeys().some(matches)) return 'invalid';
+    if (nonce !== this.nonce(node)) return 'stale';
+    this.nonces.delete(node.name);
+    this.signedAt.set(node.name, this.clock.now());
+    if (!this.hasSigned(node)) this.store({ ...this.sessions.get(node.name), node: node.name, signed: true });
+    return 'valid';
+  }
+
+  /** Verifies a call of images/initramfs/report-stage, and uses its uptime up. */
+  verifyStage(node: Node, query: URLSearchParams): Verdict {
+    const session = this.sessions.get(node.name);
+    const field = (name: string): string => query.get(name) ?? '';
+    if (session?.boot === undefined) return 'invalid';
+    const message = ['uptime', 'stage', 'detail'].map(field).join('&');
+    if (!isEqual(createHmac('sha256', session.boot.key).update(message).digest('hex'), field('signature'))) return 'invalid';
+    const uptime = Number(field('uptime'));
+    if (!Number.isFinite(uptime) || uptime <= session.boot.uptime) return 'stale';
+    this.signedAt.set(node.name, this.clock.now());
+    this.store({ node: node.name, signed: session.signed || !earlyStages.includes(field('stage')), boot: { ...session.boot, uptime } });
+    return 'valid';
+  }
+
+  close(): Promise<void> {
+    return this.journal.close();
+  }
+
+  private hasSigned({ name }: Node): boolean {
+    return this.sessions.get(name)?.signed === true;
+  }
+
+  private ownKeys(): readonly Buffer[] {
+    const path = join(this.live.directory, ownKeyFile);
+    const words = existsSync(path) ? readFileSync(path, 'latin1').match(/\S{32,}/g) : null;
+    return (words ?? []).map((word) => Buffer.from(word, 'latin1'));
+  }
+
+  /** A full disk must not keep nodes from booting: the session then lasts until the server ends. */
+  private store(session: Session): void {
+    this.sessions.set(session.node, session);
+    try {
+      this.journal.append(session);
+      if (this.journal.size > compactBytes) this.journal.compact([...this.sessions.values()]);
+    } catch (error) {
+      this.logFailure(error);
+    }
+  }
+
+  private logFailure(error: unknown): void {
+    this.log('error', 'node.session-lost', { error: sentence(error) });
+  }
+}
+
+function isEqual(expected: string, given: string): boolean {
+  const [left, right] = [Buffer.from(expected), Buffer.from(given)];
+  return left.length === right.length && timingSafeEqual(left, right);
+}

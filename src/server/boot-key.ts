@@ -1,0 +1,40 @@
+// Checks that a boot key comes from root of a node, who shows the key's SHA-256 on a privileged port.
+// busybox cannot choose the source port of a request, and nginx would hide it, so the server connects to the node.
+import { createHash } from 'node:crypto';
+import { connect } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Ipv4 } from '../base/addresses.ts';
+import { systemCode } from '../base/errors.ts';
+
+/** The port on which images/initramfs/init listens while it registers its key. */
+const proofPort = 913;
+const digestLength = 64;
+const timeoutMs = 4000;
+
+/** The initramfs starts its listener and its request at the same time, so the first connections may be refused. */
+const maxAttempts = 6;
+const retryDelayMs = 250;
+
+/** Rejects with the reason unless the machine at `address` shows the digest of `key`. */
+export async function confirmBootKey(address: Ipv4, key: string, port = proofPort): Promise<void> {
+  const signal = AbortSignal.timeout(timeoutMs);
+  for (let attempt = 1; ; attempt++) {
+    try {
+      if ((await readDigest(address, port, signal)) === createHash('sha256').update(key).digest('hex')) return;
+      throw new Error(`${address}:${port} shows the digest of another key`);
+    } catch (error) {
+      if (signal.aborted) throw new Error(`${address}:${port} did not answer within ${timeoutMs} ms`);
+      if (systemCode(error) !== 'ECONNREFUSED' || attempt === maxAttempts) throw error;
+      await delay(retryDelayMs);
+    }
+  }
+}
+
+async function readDigest(host: Ipv4, port: number, signal: AbortSignal): Promise<string> {
+  let text = '';
+  for await (const chunk of connect({ host, port, signal })) {
+    text += chunk;
+    if (text.length >= digestLength) break;
+  }
+  return text.slice(0, digestLength);
+}

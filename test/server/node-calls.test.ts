@@ -1,0 +1,194 @@
+// Tests that only root of a node speaks for it: signatures, replays, faked boots, one-shot actions, the reinstall program.
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { ipv4 } from '../../src/base/addresses.ts';
+import { silentLog } from '../../src/base/log.ts';
+import type { HttpRoutes } from '../../src/boot/http/server.ts';
+import type { BootAction } from '../../src/boot/plan.ts';
+import { scriptTemplate } from '../../src/cli/package.ts';
+import { nonceHeader, signatureHeader, signReport } from '../../src/cluster/messages/server/signature.ts';
+import type { DhcpExchange } from '../../src/dhcp/exchange.ts';
+import type { Node } from '../../src/farm/config/farm.ts';
+import { initFarm } from '../../src/farm/edit/init-farm.ts';
+import { BootActions } from '../../src/farm/machines/action-store.ts';
+import { Sightings } from '../../src/farm/machines/sightings.ts';
+import { bootPlan } from '../../src/farm/planning.ts';
+import { LiveFarm } from '../../src/farm/published/live.ts';
+import { nodesKey } from '../../src/farm/published/values.ts';
+import { imagesSource } from '../../src/image/recipe.ts';
+import { bootFiles } from '../../src/server/boot-files.ts';
+import { confirmBootKey } from '../../src/server/boot-key.ts';
+import { handOut } from '../../src/server/handed-out.ts';
+import { farmRoutes, type RouteParts } from '../../src/server/routes.ts';
+
+const mac = '52:54:00:00:00:01';
+const bootKey = '0123456789abcdef'.repeat(4);
+let now: number;
+let image: string;
+let top: string;
+let live: LiveFarm;
+let node: Node;
+let sightings: Sightings;
+let actions: BootActions;
+let routes: HttpRoutes;
+
+function start(): void {
+  const clock = { now: () => now };
+  const images = { current: () => image };
+  sightings = new Sightings(live, clock, silentLog, images.current);
+  actions = new BootActions(live, silentLog);
+  const plan = (of: Node, action?: BootAction) => bootPlan(live.published.farm, of, { images, kernelArgs: [], ordered: () => action });
+  const parts = { live, actions, sightings, clock };
+  const files = bootFiles(live, plan, scriptTemplate());
+  routes = farmRoutes({ ...parts, page: { has: () => false }, handOut: handOut({ ...parts, files }) } as unknown as RouteParts);
+}
+
+const stop = () => Promise.all([sightings.close(), actions.close()]);
+const restart = () => stop().then(start);
+const stage = () => sightings.status().nodes[0]?.stage;
+
+function call(target: string, body?: Buffer, headers = {}) {
+  const { pathname: path, searchParams: query } = new URL(target, 'http://farm');
+  return routes({ method: body === undefined ? 'GET' : 'POST', path, query, client: node.address, headers, body, isEncrypted: false });
+}
+
+function report(state: string, uptime = 100): Buffer {
+  const machine = { uptime, load: 0, cpus: 1, memory: { total: 2, available: 1 } };
+  const cluster = { counts: { unknown: 0, alive: 1, suspect: 0, dead: 0, left: 0 }, members: [], seen: [] };
+  return Buffer.from(JSON.stringify({ name: 'n1', id: 1, incarnation: 9, stage: state, system: 'running', version: '0.3.0', ...machine, ...cluster }));
+}
+
+/** Sends a report as the agent does. Returns a function that replays it. */
+async function sendSigned(body: Buffer, key = nodesKey(live.key)) {
+  const send = (nonce: string) => call('/agent/report', body, { [nonceHeader]: nonce, [signatureHeader]: signReport(key, nonce, body) });
+  const nonce = (await send(''))?.headers?.[nonceHeader] ?? '';
+  await send(nonce);
+  return () => send(nonce);
+}
+
+/** Returns the URL that the initramfs' own script requests. */
+function signedStage(name: string, uptime: string): string {
+  writeFileSync(join(top, 'uptime'), `${uptime} 0\n`);
+  writeFileSync(join(top, 'boot.key'), `${bootKey}\n`);
+  const script = readFileSync(join(imagesSource, 'initramfs/report-stage'), 'utf8').replace(/\/proc|\/run\/farm/g, top);
+  const functions = 'wget() { echo "$6"; }; xxd() { busybox xxd "$@"; }';
+  return execFileSync('busybox', ['sh', '-c', `${functions}\n${script}`, 'sh', 'farm', mac, name, 'Linux 6.12+deb13 & (more)'], { encoding: 'utf8' }).trim();
+}
+
+function dhcp(port: number, vendorClass = 'farm-initramfs', relay?: string): boolean {
+  return sightings.admitDhcp({ mac, relay, client: { vendorClass, loader: 'none', bootp: false } } as DhcpExchange, port);
+}
+
+async function getsReinstall(): Promise<boolean> {
+  const answer = await call('/boot/n1/reinstall');
+  expect(answer?.kind).toBe('bytes');
+  return answer?.kind === 'bytes' && answer.bytes.includes('password');
+}
+
+describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
+  beforeEach(() => {
+    now = Date.UTC(2026, 0, 1);
+    image = 'debian-13/0123456789ab';
+    top = mkdtempSync(join(tmpdir(), 'farm-calls-'));
+    const directory = join(top, 'lab');
+    initFarm(directory, { interface: 'eth1', address: '10.11.0.1/24' }, []);
+    const networks = { main: { interface: 'eth1', address: '10.11.0.1/24', dhcp: mode } };
+    writeFileSync(join(directory, 'farm.yaml'), JSON.stringify({ name: 'lab', networks, nodes: { n1: { id: 1, mac, ip: '10.11.0.10' } } }));
+    writeFileSync(join(directory, 'overlays/reinstall'), 'password');
+    live = new LiveFarm({ directory, builtinOverlay: top, programFiles: [], log: silentLog });
+    node = live.published.farm.nodes[0]!;
+    start();
+  });
+  afterEach(async () => {
+    await stop();
+    rmSync(top, { recursive: true });
+  });
+
+  it('unsigned reports count until the node signs; then no forgery or replay does, also after a restart', async () => {
+    await call('/agent/report', report('up'));
+    expect(stage()).toBe('up');
+    const replay = await sendSigned(report('agent'));
+    await sendSigned(report('up'));
+    for (let round = 0; round < 2; round++) {
+      expect([dhcp(1024), dhcp(67, 'farm-initramfs', '10.12.0.1'), dhcp(68, 'dhcpcd')]).toEqual([false, false, true]);
+      await call('/boot/n1.ipxe');
+      await call('/stage?stage=failed');
+      await call('/agent/report', report('leaving'));
+      await sendSigned(report('leaving'), Buffer.from('another key'));
+      await replay();
+      expect([stage(), await getsReinstall()]).toEqual(['up', false]);
+      await restart();
+    }
+    await sendSigned(report('leaving'));
+    expect(stage()).toBe('leaving');
+  });
+
+  it('an unsigned report gets no orders', async () => {
+    await sendSigned(report('up'));
+    const outcome = sightings.orders.give(1, ['block'], 1);
+    expect(await call('/agent/report', report('up'))).toEqual({ kind: 'text', text: expect.stringMatching(/^ignored[^\n]*\n$/) });
+    await outcome;
+  });
+
+  it("a key from the administrator's overlay signs too", async () => {
+    await sendSigned(report('agent'));
+    mkdirSync(join(live.directory, 'overlays/root/etc/farm'), { recursive: true });
+    writeFileSync(join(live.directory, 'overlays/root/etc/farm/key'), `${bootKey}\n`);
+    await sendSigned(report('up'), Buffer.from(bootKey));
+    expect(stage()).toBe('up');
+  });
+
+  it('a signed stage counts once, and silence opens nothing', async () => {
+    sightings.registeredKey(node, bootKey);
+    expect(await getsReinstall()).toBe(true);
+    await call(signedStage('failed', '9.50'));
+    await call(signedStage('up', '10.00'));
+    await restart();
+    now += 3_600_000;
+    expect(await getsReinstall()).toBe(false);
+    for (const url of [signedStage('failed', '9.50'), signedStage('up', '11.00').replace('=up', '=failed'), '/stage?stage=failed']) await call(url);
+    expect(stage()).toBe('silent');
+    await call(signedStage('leaving', '12.00'));
+    expect(stage()).toBe('leaving');
+  });
+
+  it('a node can go back to an image that does not sign', async () => {
+    sightings.registeredKey(node, bootKey);
+    await call(signedStage('up', '10.00'));
+    image = 'old/0123456789ab';
+    now += 21_000;
+    if (mode !== 'off') dhcp(68);
+    await call('/stage?stage=failed');
+    expect([stage(), await getsReinstall()]).toEqual(['failed', true]);
+  });
+
+  it('a user who fetches the menu uses no one-shot action up, and a boot does', async () => {
+    await sendSigned(report('up'));
+    await actions.take({ id: '1', nodes: [mac], action: 'reinstall', once: true }, now);
+    await call('/boot/n1.ipxe');
+    await sendSigned(report('up'));
+    expect(actions.all().get(mac)).toEqual({ once: 'reinstall' });
+    if (mode !== 'off') dhcp(68);
+    expect(await call('/boot/n1.grub')).toMatchObject({ text: expect.stringMatching(/action reinstall.*set superusers=""/s) });
+    now += 30_000;
+    await sendSigned(report('up', 29));
+    expect(actions.current('n1', now)).toBeUndefined();
+  });
+});
+
+it('a boot key is confirmed only while the node shows its digest', async () => {
+  const server = createServer((socket) => socket.end(`${createHash('sha256').update(bootKey).digest('hex')}  -\n`));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const { port } = server.address() as AddressInfo;
+  const confirm = (key: string) => confirmBootKey(ipv4('127.0.0.1'), key, port);
+  await confirm(bootKey);
+  await expect(confirm('0'.repeat(64))).rejects.toThrow('another key');
+  await once(server.close(), 'close');
+  await expect(confirm(bootKey)).rejects.toThrow('ECONNREFUSED');
+});
