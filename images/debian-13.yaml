@@ -7,7 +7,7 @@ suite: trixie
 # distribution: debian        default; or ubuntu
 # mirror: http://ftp.de.debian.org/debian     default: the Debian mirror this server uses itself, else deb.debian.org
 # security: http://mirror.lan/debian-security  a copy of the archive of security fixes, or none; default: the distribution's own, on the internet
-# components: [main, non-free-firmware]      default: main; the other for firmware-bnx2 and the like (docs/images.md)
+# components: [main, non-free-firmware]      default: main; the other for firmware-bnx2 and the like (docs/images/building.md)
 # keyring: ./site-archive-keyring.gpg         the mirror's keys; default: those of the distribution, in /usr/share/keyrings
 # language: de_DE             or server, for the language of the machine that builds the image; default: C, which is English
 # translations: [libreoffice-l10n]   packages that are installed with the language at the end of their names, if the archive has them

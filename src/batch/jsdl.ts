@@ -144,6 +144,6 @@ export function sbatchArguments(text: string, file: string): readonly string[] {
     return [...options, ...oneCandidate, `--wrap=${[...all('before'), command].join('; ')}`];
   } catch (error) {
     if (!(error instanceof Refused)) throw error;
-    throw new FarmError('jsdl.invalid', `${file}:${error.message}`, 'docs/batch.md lists the elements that are taken');
+    throw new FarmError('jsdl.invalid', `${file}:${error.message}`, 'docs/jobs/slurm.md lists the elements that are taken');
   }
 }

@@ -1,7 +1,7 @@
 // Chooses the boot loader that a machine's firmware is given, among those of its image (docs/decisions/loaders.md).
 import type { BootClient } from '../dhcp/pxe.ts';
 
-/** A choice of loader in farm.yaml; docs/booting.md says what each is for. */
+/** A choice of loader in farm.yaml; docs/nodes/booting.md says what each is for. */
 export type LoaderChoice = 'auto' | 'ipxe' | 'ipxe-snp' | 'pxelinux' | 'grub' | 'shim' | 'nbi';
 
 /** Firmware that an x86-64 kernel can be booted from. */

@@ -43,7 +43,7 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
     const sizes = ['kernel', 'initramfs', squashfsFile].map((path) => `${path} ${sizeText(contents[path]?.size ?? 0)}`);
     progress.done(`${sizes.join(', ')}; ${initramfs.modules} modules in the initramfs, unpacked ${sizeText(initramfs.unpackedBytes)}`);
     const { lacksFirmware = [] } = initramfs;
-    if (lacksFirmware.length > 0) progress.done(`note: no firmware for network cards of ${lacksFirmware.join(', ')}; docs/images.md says how to add it`);
+    if (lacksFirmware.length > 0) progress.done(`note: no firmware for network cards of ${lacksFirmware.join(', ')}; docs/images/building.md says how to add it`);
     if (image.lacksSnapshot !== undefined)
       progress.done(`note: the agent of these nodes starts without a snapshot, which takes longer: ${image.lacksSnapshot}`);
   } finally {

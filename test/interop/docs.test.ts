@@ -14,7 +14,7 @@ const scratch = mkdtempSync(join(tmpdir(), 'farm-docs-'));
 afterAll(() => rmSync(scratch, { recursive: true }));
 
 const elsewhere: readonly (readonly [RegExp, string])[] = [
-  [/^npm (run demo|test)/, 'boots machines: test/machines/lab.test.ts'],
+  [/^npm run (demo|test:all)/, 'boots machines: test/machines/lab.test.ts'],
   [/^npm install/, 'changes this machine: test/machines/installs.test.ts'],
   [/^farm image build/, 'takes minutes: test/machines/image.test.ts; what goes on from it has a made one'],
   [/^farm image import/, 'needs a root: test/interop/image-import.test.ts'],
@@ -32,8 +32,11 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** Pages that begin with a farm of this kind, instead of making one. */
-const prepared = ['operating.md', 'images.md', 'files.md'];
-const pages = ['README.md', ...readdirSync(join(top, 'docs')).filter((name) => name.endsWith('.md') && name !== 'start.md')]; // test/machines/start.test.ts follows that one
+const prepared = /^(nodes|images)\/|^server\/(service|https)\.md$/;
+/** test/machines/start.test.ts follows the classroom guide. */
+const excluded = /^(reference|decisions)\/|\/classroom\.md$/;
+const files = readdirSync(join(top, 'docs'), { recursive: true, encoding: 'utf8' });
+const pages = ['README.md', ...files.filter((name) => name.endsWith('.md') && !excluded.test(name))];
 const path = (page: string): string => join(top, page === 'README.md' ? '' : 'docs', page);
 const env = { ...process.env, PATH: `${join(scratch, '.bin')}:${process.env['PATH']}`, COLUMNS: '200' };
 
@@ -65,8 +68,8 @@ describe.each(pages)('%s', (page) => {
 
   it(`has ${commands.length} commands, and what can be run here works`, async () => {
     const directory = join(scratch, page);
-    mkdirSync(directory);
-    if (prepared.includes(page)) await preparedFarm(directory);
+    mkdirSync(directory, { recursive: true });
+    if (commands.length > 0 && prepared.test(page)) await preparedFarm(directory);
     expect(await wrongOf(page, directory, commands)).toEqual([]);
   });
 });
@@ -78,10 +81,10 @@ async function wrongOf(page: string, directory: string, commands: readonly Docum
     const { command, line, output } = documented;
     const [, below] = /^cd (\S+)$/.exec(command) ?? [];
     if (below !== undefined) cwd = resolve(cwd, below);
-    else if (/^farm image build *$/.test(command) && !prepared.includes(page)) await makeDebian(cwd);
+    else if (/^farm image build *$/.test(command) && !prepared.test(page)) await makeDebian(cwd);
     if (below !== undefined || elsewhere.some(([pattern]) => pattern.test(command))) continue;
     const ran = run(cwd, documented);
-    const isRight = ran === undefined || (ran.status === 0 && (output === undefined || prepared.includes(page) || isShown(output, ran.printed)));
+    const isRight = ran === undefined || (ran.status === 0 && (output === undefined || prepared.test(page) || isShown(output, ran.printed)));
     if (!isRight) wrong.push(`${page}:${line}: ${command}\n${ran.printed}(status ${ran.status})`);
   }
   return wrong;

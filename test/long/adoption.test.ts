@@ -1,4 +1,4 @@
-// Two hundred moves of adopted programs that check themselves, natively, while the faults of docs/migration.md strike at seeded moments.
+// Two hundred moves of adopted programs that check themselves, natively, while the faults of docs/jobs/migration.md strike at seeded moments.
 // It needs nft(8), of the package nftables.
 import { setTimeout as delay } from 'node:timers/promises';
 import fc from 'fast-check';
@@ -80,7 +80,7 @@ test.each(lives.map((life, index) => [index + 1, life] as const))('program %i', 
   await run('touch go');
   expect(await ended).toBe('5\n');
   expect(await run('seq $(wc -l < steps) | cmp - steps && echo each step once')).toBe('each step once\n');
-  // A killed agent may lose output (docs/migration.md), but no line comes twice or out of order.
+  // A killed agent may lose output (docs/jobs/migration.md), but no line comes twice or out of order.
   const isWhole = life.every(({ kind }) => kind !== 'killed');
   expect(await run(`${isWhole ? 'cmp said steps' : 'sort -ncu said'} && echo in order`)).toBe('in order\n');
   await expect.poll(nodes.leftovers, { timeout: 60_000 }).toEqual([]);

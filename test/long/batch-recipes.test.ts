@@ -1,4 +1,4 @@
-// The recipes of docs/batch.md for MPI and for accounting, with an image that has their packages, and without an emulator.
+// The recipes of docs/jobs/slurm.md for MPI and for accounting, with an image that has their packages, and without an emulator.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';

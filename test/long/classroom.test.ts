@@ -1,4 +1,4 @@
-// docs/start.md as it stands, with the desktop: somebody logs in at a PC of 1 GB and opens the home. Prints the figures of docs/benchmarks.md.
+// docs/getting-started/classroom.md as it stands, with the desktop: somebody logs in at a PC of 1 GB and opens the home. Prints the figures of docs/benchmarks.md.
 // With UPDATE_GOLDEN=1 it takes the screenshot of the README anew.
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';

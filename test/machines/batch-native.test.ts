@@ -20,7 +20,7 @@ afterAll(async () => {
 });
 
 describe('the queue', () => {
-  it('runs the job description of docs/batch.md', async () => {
+  it('runs the job description of docs/jobs/slurm.md', async () => {
     writeFileSync(queue.home('job.xml'), documented('<JobDefinition'));
     expect(await queue.ann(`id -un; ${process.execPath} '${command}' job submit job.xml`)).toMatch(/^ann\nSubmitted batch job \d+$/);
     await expect.poll(() => queue.ann('cat factors.txt 2>&1; true'), patience).toBe('2026: 2 1013');

@@ -6,7 +6,7 @@ import { farm, onConsole, until } from '../support/farm-under-test.ts';
 import { resumeNodes, together } from '../support/saved-nodes.ts';
 
 const bootSeconds = 300;
-/** docs/cluster.md promises about 11 s in a cluster of three; emulated machines that share two cores are late with everything. */
+/** docs/jobs/cluster.md promises about 11 s in a cluster of three; emulated machines that share two cores are late with everything. */
 const deathSeconds = 40;
 
 let directory: string;

@@ -1,4 +1,4 @@
-// docs/start.md with the default image, from the installation to a pupil's login; and what the room can do then.
+// docs/getting-started/classroom.md with the default image, from the installation to a pupil's login; and what the room can do then.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';

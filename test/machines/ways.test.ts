@@ -1,4 +1,4 @@
-// Every way from the power button to the root, for real: each firmware, each ROM and each loader that docs/booting.md names, in one virtual farm.
+// Every way from the power button to the root, for real: each firmware, each ROM and each loader that docs/nodes/booting.md names, in one virtual farm.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -173,7 +173,7 @@ describe('a machine boots', () => {
     ['virtio', 'uefi'],
     ['uefi-http', 'pxelinux'],
     ['grub', 'shim'],
-  ])('by the ways %s and %s, each by what docs/booting.md says', async (...pair) => {
+  ])('by the ways %s and %s, each by what docs/nodes/booting.md says', async (...pair) => {
     const nodes = await powerOn(pair, hasRoot);
     for (const name of pair) await lab.power(name, 'off');
     expect(nodes.map(({ detail }) => detail)).toEqual(pair.map(() => expect.stringContaining(`debian-13/${version}`)));

@@ -50,7 +50,7 @@ export interface Outcome {
 const tick = 250;
 const second = 1000;
 const ticksPerSecond = second / tick;
-/** 16 entries a datagram, two datagrams a round: docs/cluster.md. */
+/** 16 entries a datagram, two datagrams a round: docs/jobs/cluster.md. */
 const window = 16;
 /** The freshest entries, of which the rules see no more here: they make the difference, and 2,000 nodes are many. */
 const seenMax = 32;

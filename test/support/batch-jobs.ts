@@ -22,11 +22,11 @@ export function countedOutput(text: string): { readonly said: readonly string[];
   };
 }
 
-/** Returns the indented block of docs/batch.md that begins with these words, or the rest of it from there. */
+/** Returns the indented block of docs/jobs/slurm.md that begins with these words, or the rest of it from there. */
 export function documented(beginning: string): string {
-  const page = readFileSync(new URL('../../docs/batch.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../docs/jobs/slurm.md', import.meta.url), 'utf8');
   const at = page.indexOf(`    ${beginning}`);
-  if (at < 0) throw new Error(`docs/batch.md shows no ${beginning}`);
+  if (at < 0) throw new Error(`docs/jobs/slurm.md shows no ${beginning}`);
   return `${page
     .slice(at)
     .split(/\n(?:\n| {4}\$ )/, 1)[0]

@@ -19,9 +19,9 @@ export interface FreshServer {
   end(): Promise<void>;
 }
 
-/** The packages of docs/start.md, those that it takes for granted, and those that a lab, the image `minimal` and the batch queue need. */
+/** The packages of docs/getting-started/classroom.md, those that it takes for granted, and those that a lab, the image `minimal` and the batch queue need. */
 function packages(): readonly string[] {
-  const page = documentedCommands(readFileSync(join(top, 'docs/start.md'), 'utf8'));
+  const page = documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8'));
   const named = page.flatMap(({ command }) => /^apt-get install (.*)/.exec(command)?.[1]?.split(' ') ?? []);
   return [...named, 'nodejs', 'npm', 'git', 'systemd-sysv', 'udev', 'dbus', 'qemu-system-x86', 'ipxe-qemu', 'kmod', 'libnss-systemd'];
 }

@@ -1,4 +1,4 @@
-// Follows docs/start.md word for word, as root at the terminal of a server with two PCs that are switched off.
+// Follows docs/getting-started/classroom.md word for word, as root at the terminal of a server with two PCs that are switched off.
 // The server is a lab's namespaces, with a card eth1 without an address, and with ifupdown. Three things differ from a real one: a script stands in for
 // systemctl (test/machines/service.test.ts has the real one), Debian packages are there already, and the image is the one that all tests share.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
@@ -67,7 +67,7 @@ export async function followStartPage(image: string, hardware: { readonly memory
   try {
     await lab.exec('sh', ['-c', bareServer, 'sh', join(scratch, 'srv')]);
     const reader = new Reader(lab, scratch, image);
-    for (const step of documentedCommands(readFileSync(join(top, 'docs', 'start.md'), 'utf8'))) await reader.follow(step);
+    for (const step of documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8'))) await reader.follow(step);
     const directory = join(scratch, 'srv', 'room');
     symlinkSync(lab.directory, join(directory, '.lab')); // from here on, farm ssh finds its way into the lab
     return { lab, directory, shown: reader.shown };

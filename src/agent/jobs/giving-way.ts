@@ -1,4 +1,4 @@
-// Sends guests away while somebody sits at this node, and before the machine shuts down. docs/balancing.md
+// Sends guests away while somebody sits at this node, and before the machine shuts down. docs/jobs/balancing.md
 // The node then has the flags `block` and `expel`, which the balancers of all nodes know; what an administrator has set is kept apart.
 import { setTimeout as delay } from 'node:timers/promises';
 import { sentence } from '../../base/errors.ts';

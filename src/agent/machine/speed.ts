@@ -1,4 +1,4 @@
-// Measures the speed of this machine's processors when the agent first starts, and a few times more. docs/cluster.md.
+// Measures the speed of this machine's processors when the agent first starts, and a few times more. docs/jobs/cluster.md.
 import type { Log } from '../../base/log.ts';
 import type { AgentState } from '../settings/kept-state.ts';
 import { hardware } from './sample.ts';

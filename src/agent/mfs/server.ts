@@ -1,4 +1,4 @@
-// Serves and mounts /mfs on this node, and serves this node's files to the other nodes. docs/mfs.md
+// Serves and mounts /mfs on this node, and serves this node's files to the other nodes. docs/jobs/mfs.md
 import { type Ipv4, ipv4, ipv4FromNumber } from '../../base/addresses.ts';
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { systemClock } from '../../base/clock.ts';

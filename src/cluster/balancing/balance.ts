@@ -1,6 +1,6 @@
 // Decides which job leaves this node next, and to which node: openMosix's balancing without a master.
 // Each node runs these rules once a round about its own jobs, with the facts that gossip has brought. docs/reference/openmosix.md 5.3 (Kerrighed, Barak, Amir
-// et al.); docs/balancing.md for people, docs/decisions/balancing.md for the reasons.
+// et al.); docs/jobs/balancing.md for people, docs/decisions/balancing.md for the reasons.
 
 import { type Demand, type Machine, marginal, minus, plus, released, type Scale, scaleOf } from './cost.ts';
 import { isPassing, type Job, residencyOf } from './job.ts';

@@ -1,4 +1,4 @@
-// The header of a stream to the files of another node (docs/mfs.md).
+// The header of a stream to the files of another node (docs/jobs/mfs.md).
 // NFS calls follow on the stream, with the numbers that agent/mfs/remote-files.ts gives them.
 
 import { flag } from '../../base/fields.ts';

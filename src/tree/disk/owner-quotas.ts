@@ -1,4 +1,4 @@
-// Keeps the owners of files in a disk tree to their quotas, on any file system. docs/files.md, "Quotas"
+// Keeps the owners of files in a disk tree to their quotas, on any file system. docs/images/shared-paths.md, "Quotas"
 // Each change by a client is counted as it is made. A count of all files now and then finds what programs of the server have changed.
 import { type BigIntStats, fstatSync } from 'node:fs';
 import type { Clock } from '../../base/clock.ts';

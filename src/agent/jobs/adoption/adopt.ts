@@ -1,4 +1,4 @@
-// Makes a job of a plain process: criu copies the program into namespaces of its own, and the old process goes on as its deputy. docs/adoption.md
+// Makes a job of a plain process: criu copies the program into namespaces of its own, and the old process goes on as its deputy. docs/jobs/adoption.md
 // The copy stands frozen until the deputy is in place. Any failure before that leaves the program as it was, also when this agent is killed.
 
 import { closeSync, constants, existsSync, openSync } from 'node:fs';

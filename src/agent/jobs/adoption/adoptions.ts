@@ -1,5 +1,5 @@
 // Keeps what this node knows of plain processes: which ones compute, what their users have asked for, and why an adoption has failed.
-// The balancer and /hpc see these processes as if they were jobs; one is adopted when it is to move. docs/adoption.md
+// The balancer and /hpc see these processes as if they were jobs; one is adopted when it is to move. docs/jobs/adoption.md
 
 import { join } from 'node:path';
 import { FarmError, sentence } from '../../../base/errors.ts';

@@ -1,4 +1,4 @@
-// Decides which descriptors of an adopted program stay at home with its deputy, because other programs have a part in them. Pure. docs/adoption.md
+// Decides which descriptors of an adopted program stay at home with its deputy, because other programs have a part in them. Pure. docs/jobs/adoption.md
 import { FarmError } from '../../../base/errors.ts';
 import type { Descriptor } from './plain-process.ts';
 import { isTerminal } from './refusals.ts';

@@ -1,4 +1,4 @@
-// Finds the reasons for which a plain process is not adopted. Pure. docs/adoption.md
+// Finds the reasons for which a plain process is not adopted. Pure. docs/jobs/adoption.md
 
 import type { Obstacle } from '../../../cluster/messages/jobs.ts';
 import { isBoundAtHome } from '../criu/file-locks.ts';

@@ -1,4 +1,4 @@
-// Moves jobs between this node and others: each second it decides at most one move. docs/balancing.md.
+// Moves jobs between this node and others: each second it decides at most one move. docs/jobs/balancing.md.
 // Each round also measures the jobs here, and repeats messages that may have been lost.
 
 import { decide } from '../../../cluster/balancing/balance.ts';

@@ -1,5 +1,5 @@
 // Describes this node for the balancer: how much its owner's programs want, and how much memory jobs may take.
-// docs/balancing.md.
+// docs/jobs/balancing.md.
 
 import type { Job } from '../../../cluster/balancing/job.ts';
 import type { MoveRates } from '../../../cluster/balancing/move-time.ts';
