@@ -15,13 +15,13 @@ export interface LabMachine {
   readonly on: (line: string, seconds?: number) => Promise<string>;
 }
 
-/** Seconds that a command may take on an emulated machine. */
-const patience = 120;
-/** A shell that has not answered is asked again after this many rounds of 0.1 s. */
-const knockAgain = 20;
+/** Allows for an emulated machine. */
+const commandTimeoutSeconds = 120;
+/** Polls of 0.1 s before an unresponsive shell is prompted again. */
+const retryAfterPolls = 20;
 let marks = 0;
 
-/** Returns the machines of the lab of the farm in `directory`. Throws a sentence that says what to do if there are fewer than `count`. */
+/** Returns the lab machines of the farm in `directory`. Throws with a hint if there are fewer than `count`. */
 export function labMachines(directory: string, count: number): readonly LabMachine[] {
   const lab = findLab(join(resolve(directory), '.lab'));
   const how = `farm -C ${directory} lab up ${count}`;
@@ -30,7 +30,7 @@ export function labMachines(directory: string, count: number): readonly LabMachi
   const nodes = new Map(loadFarm(directory).nodes.map((node) => [node.name, node]));
   return lab.machines.map((name) => {
     const address = nodes.get(name)?.address;
-    return { name, address, on: (line, seconds = patience) => onConsole(lab.consoleSocket(name), name, line, seconds) };
+    return { name, address, on: (line, seconds = commandTimeoutSeconds) => onConsole(lab.consoleSocket(name), name, line, seconds) };
   });
 }
 
@@ -40,8 +40,8 @@ export interface BroughtFiles {
   readonly remove: () => void;
 }
 
-/** Brings `files`, by their names, to a directory below /opt on all nodes, through the overlays of the farm in `directory`. */
-export async function bringFiles(
+/** Deploys `files` below /opt on all nodes through the farm's overlays. */
+export async function deployFiles(
   directory: string,
   name: string,
   files: Readonly<Record<string, Buffer>>,
@@ -83,7 +83,7 @@ async function onConsole(path: string, name: string, line: string, seconds: numb
       if (found !== null) return found[1] ?? '';
       if (broken !== undefined) throw new Error(`the console of ${name} is gone: ${broken.message}`);
       if (Date.now() > until) throw new Error(`${failed}\n${said.slice(-500)}`);
-      if (knock !== undefined && round % knockAgain === 0) socket.write(knock);
+      if (knock !== undefined && round % retryAfterPolls === 0) socket.write(knock);
       await delay(100);
     }
   };

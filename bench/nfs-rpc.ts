@@ -21,7 +21,7 @@ const fileBytes = 1024 * 1024;
 interface Load {
   readonly name: string;
   readonly procedure: number;
-  /** Bytes that every reply has at least. */
+  /** Minimum reply size in bytes. */
   readonly least?: number;
   readonly args: (writer: ByteWriter, file: Buffer, root: Buffer, index: number) => void;
 }
@@ -84,7 +84,7 @@ const loads: readonly Load[] = [
   },
 ];
 
-/** The server's process: says where it listens, and how much CPU it has used when asked. */
+/** Server process: reports its port, and its CPU time on request. */
 async function serve(): Promise<void> {
   const tree = new MemoryTree({ totalBytes: 2 ** 31 });
   for (let index = 0; index < files; index += 1) {

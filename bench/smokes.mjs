@@ -1,4 +1,4 @@
-// The short runs of all benchmarks, which `npm test -- bench` makes, so that no benchmark breaks unseen.
+// Smoke runs of all benchmarks, for `npm test -- bench`.
 
 /** The benchmarks that need no built image, each with its arguments. */
 const benchmarks = [
@@ -19,7 +19,7 @@ const benchmarks = [
   'run.mjs disk-tree',
 ];
 
-/** Seconds after which a run is ended that does not end by itself. */
+/** A run is killed after this time. */
 const secondsMax = 300;
 
 /** The network, mounts and processes of a run end with it. */

@@ -14,11 +14,11 @@ import { isSmoke, within } from './smoke.mjs';
 
 const place = mkdtempSync(join(tmpdir(), 'farm-tftp-storm-'));
 const clients = Number(process.argv.find((word) => /^\d+$/.test(word)) ?? (isSmoke ? 4 : 32));
-/** Milliseconds between two questions. */
+/** Milliseconds between probes. */
 const every = 5;
 const seconds = isSmoke ? 1 : 8;
 
-/** Round trips in milliseconds, sorted; a question without an answer counts as Infinity. */
+/** Returns sorted round-trip times in ms; a lost probe counts as Infinity. */
 async function ask(port) {
   const socket = createSocket('udp4').bind(0, '127.0.0.1');
   await once(socket, 'listening');

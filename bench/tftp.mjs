@@ -29,7 +29,7 @@ const only = option('--only', '');
 const wantedServers = option('--servers', '');
 const rounds = Number(option('--rounds', '1'));
 const files = isSmoke ? { large: 1_000_000, small: 200_000 } : quick ? { large: 5_000_000, small: 500_000 } : { large: 100_000_000, small: 5_000_000 };
-/** Seconds for one download. A smoke run says who does not answer, not who is slow. */
+/** Download timeout in seconds. Generous, because smoke runs detect hangs, not slowness. */
 const limit = 60;
 
 /**
@@ -175,7 +175,7 @@ try {
       for (const [index, { name, port, child }] of running.entries()) {
         const bad = attempt.loss === undefined ? undefined : await lossyUdp(port, attempt.loss, random(1));
         let result = await measure(attempt, bad?.port ?? port, child.pid);
-        // Some servers give a client up that does not get its turn on a busy machine.
+        // Some servers drop a client that is starved on a busy machine.
         for (let again = 0; isSmoke && again < 2 && result === undefined; again += 1) result = await measure(attempt, bad?.port ?? port, child.pid);
         bad?.close();
         if (result !== undefined) measured[index]?.push(result);

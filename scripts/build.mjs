@@ -7,7 +7,7 @@ import { noticesOf } from './production-packages.mjs';
 
 const top = fileURLToPath(new URL('..', import.meta.url));
 rmSync(join(top, 'dist'), { recursive: true, force: true });
-// Compiles each file by itself, without a check of types: `npm run types` makes that, and takes twenty times as long.
+// Transpiles without type checking, which takes twenty times as long and is left to `npm run types`.
 await build({
   bundle: true,
   platform: 'node',
@@ -37,7 +37,7 @@ writeFileSync(join(top, 'dist/cli/outlines.json'), JSON.stringify((await command
 // Nodes of Debian 12 and Ubuntu 24.04 have Node 18.
 const common = /** @type {const} */ ({ bundle: true, platform: 'node', format: 'esm', target: 'node18', logLevel: 'warning' });
 await build({ ...common, entryPoints: [join(top, 'src/agent/main.ts')], outfile: join(top, 'dist/agent/farm-agent.mjs') });
-// The tools are links to this one program, so it needs a first line that names its interpreter. It is small because every call of mosctl reads it anew.
+// The tools are links to this program, so it needs a shebang. It is kept small because every mosctl call loads it.
 const shebang = { js: '#!/usr/bin/node' };
 await build({ ...common, minify: true, banner: shebang, entryPoints: [join(top, 'src/agent/tools/main.ts')], outfile: join(top, 'dist/agent/farm-tools.mjs') });
 // From this one, `farm image build` makes a startup snapshot of agent and tools. Some of Node.js's modules cannot be loaded while a snapshot is made, so each is
@@ -58,7 +58,7 @@ await build({
 });
 copyFileSync(join(top, 'src/agent/tools/mosrun'), join(top, 'dist/agent/mosrun'));
 
-// The files that browsers load, also those of some years ago.
+// Web UI assets, targeting browsers a few years old.
 const page = await build({
   bundle: true,
   format: 'esm',
@@ -82,7 +82,7 @@ const page = await build({
 const cli = await build({
   ...common,
   target: 'node20',
-  entryPoints: ['cli/main', 'server/nfs-process', 'farm/aside-thread', 'lab/supervisor'].map((name) => join(top, `src/${name}.ts`)),
+  entryPoints: ['cli/main', 'server/nfs-process', 'farm/worker-thread', 'lab/supervisor'].map((name) => join(top, `src/${name}.ts`)),
   outbase: join(top, 'src'),
   outdir: join(top, 'dist'),
   chunkNames: 'parts/[name]-[hash]',

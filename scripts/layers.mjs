@@ -1,8 +1,8 @@
-// Checks the order of the folders of src/, as a plugin of Biome: a file imports only from its own folder and from folders below it in this list.
+// Biome plugin that enforces the layering of src/: a file imports only from its own directory and lower layers.
 // @ts-expect-error Biome itself provides this module, when it loads a plugin.
 import { ast, defineRule, registerDiagnostic } from '@biomejs/runtime/plugin';
 
-/** The folders, from the lowest to the highest. Folders on one line may not import from each other. A file in this list counts as a folder of its own. */
+/** Directories, lowest layer first. Those on one line may not import each other. A listed file counts as its own directory. */
 const levels = [
   ['helpers'],
   ['base'],
@@ -15,14 +15,14 @@ const levels = [
   ['nfs/mount.ts', 'image/boot', 'image/oci'],
   ['nfs/server.ts', 'image/making'],
   ['nlm', 'cluster/messages'],
-  ['cluster/link', 'cluster/formats', 'cluster/reported.ts', 'power'],
+  ['cluster/link', 'cluster/formats', 'cluster/member-reports.ts', 'power'],
   ['agent/mfs'],
   ['agent/hpc', 'agent/settings'],
   ['agent/machine', 'agent/membership'],
   ['agent/jobs/job'],
   ['agent/jobs/locks', 'agent/jobs/streams'],
   ['agent/jobs/criu'],
-  ['agent/jobs/home', 'agent/jobs/moves'],
+  ['agent/jobs/home', 'agent/jobs/migration'],
   ['agent/jobs/adoption', 'agent/jobs/balancing', 'agent/jobs/checkpoints'],
   ['agent', 'farm/config'],
   ['farm/edit'],
@@ -51,7 +51,7 @@ export const layers = defineRule({
     const [, file] = /(?:^|.*\/)src\/(.+)$/.exec(filePath) ?? [];
     const specifier = node.text.replace(/^\s*['"]|['"]\s*$/g, '');
     if (file === undefined || !specifier.startsWith('.')) return;
-    // The project's package.json lies outside src/, and imports nothing.
+    // package.json is outside src/ and imports nothing.
     if (specifier.endsWith('/package.json')) return;
     const here = layerOf(file);
     const there = layerOf(resolved(file, specifier));
@@ -65,7 +65,7 @@ export const layers = defineRule({
   },
 });
 
-/** Returns the longest entry of the table that `path` lies in. Every folder directly below src/ has an entry. */
+/** Returns the longest entry containing `path`. Every top-level directory of src/ has one. */
 function layerOf(path) {
   let layer = path;
   while (!levelOf.has(layer)) {

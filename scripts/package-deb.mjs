@@ -53,7 +53,7 @@ try {
   await service(root, share);
   overrides(root);
   control(root);
-  settle(root);
+  normalizeMetadata(root);
   mkdirSync(values.out, { recursive: true });
   const deb = resolve(values.out, `farm_${version}_all.deb`);
   // The number of threads changes the blocks that xz writes.
@@ -64,7 +64,7 @@ try {
   rmSync(work, { recursive: true });
 }
 
-/** Puts there what npm would install: the packed files, and the packages that they need. */
+/** Installs the packed files and their dependencies, as npm would. */
 function program(share) {
   const packed = execFileSync('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', work], { cwd: top, encoding: 'utf8' }).trim();
   mkdirSync(share, { recursive: true });
@@ -171,7 +171,7 @@ function entries(directory) {
 }
 
 /** Sets modes and times that do not depend on the checkout. */
-function settle(root) {
+function normalizeMetadata(root) {
   for (const path of [...entries(root), root]) {
     const stats = lstatSync(path);
     if (stats.isSymbolicLink()) continue;

@@ -24,7 +24,7 @@ export function copyright(own, ownLicense) {
   return `farm, ${ownLicense}:\n\n${indented(own)}\n\nThe npm packages that it is installed with, of some of which /usr/share/farm/dist has copies:\n\n${parts.join('\n')}`;
 }
 
-/** Writes the licences that bundles have to come with which contain code from `files`. */
+/** Returns the licence notices required for a bundle of `files`. */
 export function noticesOf(files) {
   const names = new Set(files.flatMap((file) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(file)?.[1] ?? []));
   const packages = productionPackages().filter(({ path }) => names.delete(nameOf(path)));

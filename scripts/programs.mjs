@@ -45,13 +45,13 @@ try {
 console.log(`${programs.length} shell and Perl programs checked`);
 process.exitCode = isGood ? 0 : 1;
 
-/** Runs a checker, which prints its complaints. Perl also prints that the syntax is right, which is left out. */
+/** Runs a checker and prints its diagnostics, except Perl's "syntax OK". */
 function run(/** @type {string} */ checker, /** @type {string[]} */ args) {
   const { status, stdout, stderr, error } = spawnSync(checker, args, { cwd: work, encoding: 'utf8' });
   if (error) throw error;
-  const complaints = (stdout + stderr).replace(/^.* syntax OK\n/m, '');
-  process.stderr.write(complaints);
-  if (status !== 0 || complaints !== '') isGood = false;
+  const errors = (stdout + stderr).replace(/^.* syntax OK\n/m, '');
+  process.stderr.write(errors);
+  if (status !== 0 || errors !== '') isGood = false;
 }
 
 /** @returns {string[]} */

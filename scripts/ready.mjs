@@ -29,7 +29,7 @@ export const bootPackages = [
   'xorriso',
 ];
 
-/** Other people's clients, which the interop tests run against our servers. */
+/** Third-party clients for the interop tests. */
 export const interopPackages = [
   'isc-dhcp-client',
   'udhcpc',
@@ -78,7 +78,7 @@ export const interopPackages = [
   'zstd',
 ];
 
-/** The browser of the page's tests and benchmark, and the programs that check passwords and make certificates for the page. */
+/** Browser, password and certificate tools for the web UI tests and benchmark. */
 export const pagePackages = ['chromium', 'fonts-dejavu-core', 'iproute2', 'openssl', 'pamtester'];
 
 /** The checkers of scripts/programs.mjs. */
@@ -115,7 +115,7 @@ export const benchPackages = [
   'restic',
 ];
 
-/** Installs what is missing, and compiles the program. Without root, it prints the command that installs Debian packages, and ends with status 2. */
+/** Installs missing packages and builds. Without root, prints the apt command and exits with 2. */
 export function ready(packages) {
   npmPackages();
   debianPackages(packages);

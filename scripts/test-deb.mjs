@@ -9,7 +9,7 @@ import { top } from './ready.mjs';
 
 const suite = 'trixie';
 
-/** Does what a person does first, and looks at what the package brings beside the command. */
+/** Runs a new user's first steps and checks the package's other files. */
 const check = /* sh */ `
 set -eux
 cd /

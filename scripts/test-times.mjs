@@ -5,7 +5,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 /** @typedef {{ part: string, name: string, at: number, seconds?: number }} Line `at` is the time of the line in ms; a line without `seconds` tells of a beginning. */
 
 /** How many of the slowest are printed. */
-const most = 30;
+const maxRows = 30;
 
 /** Appends one line to `file`. @param {string} file @param {Omit<Line, 'at'>} line */
 export function note(file, line) {
@@ -55,7 +55,7 @@ export function timesTable(lines, now) {
     const wall = (Math.max(...own.map(({ to }) => to)) - Math.min(...own.map(({ from }) => from))) / 1000;
     return `${cell(sum(own))}  ${cell(wall).padStart(8)}  ${part}, ${own.length} ${own.length === 1 ? 'file' : 'files'}`;
   });
-  const slowest = rows.slice(0, most).map(({ seconds, part, name, hasEnded }) => `${cell(seconds)}  ${part}  ${name}${hasEnded ? '' : ' (has not ended)'}`);
+  const slowest = rows.slice(0, maxRows).map(({ seconds, part, name, hasEnded }) => `${cell(seconds)}  ${part}  ${name}${hasEnded ? '' : ' (has not ended)'}`);
   return ['', 'seconds  the slowest', ...slowest, '', 'seconds  by clock  part', ...parts, ''].join('\n');
 }
 

@@ -39,7 +39,7 @@ process.on('exit', () => {
 });
 for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM'])) {
   process.on(signal, () => {
-    // Each program leads a process group, because npx does not hand a signal on.
+    // Each program leads a process group, because npx does not forward signals.
     for (const { pid } of running) if (pid !== undefined) process.kill(-pid, signal);
     process.exit(2);
   });
@@ -47,7 +47,7 @@ for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM'])) {
 
 ready([...checkPackages, ...wanted.flatMap((name) => parts[name])]);
 
-await sideBySide('checks', [
+await runInParallel('checks', [
   { name: 'biome', words: ['npx', '--no-install', 'biome', 'check', '--error-on-warnings'] },
   { name: 'tsc', words: ['npx', '--no-install', 'tsc', '--noEmit'] },
   { name: 'tsc, programs', words: ['npx', '--no-install', 'tsc', '-p', 'tsconfig.programs.json'] },
@@ -59,33 +59,36 @@ if (wanted.includes('unit')) await vitest('unit', '--maxWorkers', '2');
 for (const major of [22, 24]) {
   if (!wanted.includes(`node${major}`)) continue;
   const path = `PATH=${installNode(major)}:${process.env['PATH']}`;
-  await alone(['env', path, 'node', 'node_modules/vitest/vitest.mjs', 'run', '--project', 'unit', '--maxWorkers', '2']);
+  await runStreaming(['env', path, 'node', 'node_modules/vitest/vitest.mjs', 'run', '--project', 'unit', '--maxWorkers', '2']);
 }
 const released = ['interface/check.sh', '50022bf/check.sh', 'check.sh'].map((name) => ({
   name: `test/released/${name}`,
   words: [`test/released/${name}`, '.'],
 }));
-if (wanted.includes('released')) await sideBySide('released', released);
-if (wanted.includes('bench')) await sideBySide('bench', smokes);
+if (wanted.includes('released')) await runInParallel('released', released);
+if (wanted.includes('bench')) await runInParallel('bench', smokes);
 if (wanted.includes('interop')) await vitest('interop');
 if (wanted.includes('boot')) await vitest('boot', '--project', 'boot-alone');
-if (wanted.includes('boot')) await sideBySide('bench', imageSmokes);
+if (wanted.includes('boot')) await runInParallel('bench', imageSmokes);
 
 /** Runs the tests of one project. @param {string} project @param {string[]} more */
 async function vitest(project, ...more) {
   const reporter = fileURLToPath(new URL('test-times.mjs', import.meta.url));
-  await alone(['npx', '--no-install', 'vitest', 'run', '--project', project, ...more, '--reporter', 'default', '--reporter', reporter]);
+  await runStreaming(['npx', '--no-install', 'vitest', 'run', '--project', project, ...more, '--reporter', 'default', '--reporter', reporter]);
 }
 
-/** Runs a program whose output is shown as it comes. Ends with its exit status if it complains. @param {string[]} words */
-async function alone(words) {
+/**
+ * Runs a program with live output, and exits with its status if it fails.
+ * @param {string[]} words
+ */
+async function runStreaming(words) {
   console.log(`\n> ${words.join(' ')}`);
-  const status = await ended(words, 'inherit', () => {});
+  const status = await runToExit(words, 'inherit', () => {});
   if (status !== 0) process.exit(status);
 }
 
-/** Runs programs of a part two at a time, and shows the output of each when it has ended. Ends with status 1 after all of them if one has complained. */
-async function sideBySide(/** @type {string} */ part, /** @type {readonly { name: string, words: string[] }[]} */ programs) {
+/** Runs a part's programs two at a time with buffered output. Exits with 1 afterwards if any failed. */
+async function runInParallel(/** @type {string} */ part, /** @type {readonly { name: string, words: string[] }[]} */ programs) {
   const left = [...programs];
   let isGood = true;
   const worker = async () => {
@@ -94,7 +97,7 @@ async function sideBySide(/** @type {string} */ part, /** @type {readonly { name
       const begun = performance.now();
       note(times, { part, name });
       let said = '';
-      const status = await ended(words, 'pipe', (text) => {
+      const status = await runToExit(words, 'pipe', (text) => {
         said += text;
       });
       note(times, { part, name, seconds: (performance.now() - begun) / 1000 });
@@ -107,7 +110,7 @@ async function sideBySide(/** @type {string} */ part, /** @type {readonly { name
 }
 
 /** Returns the exit status of a program, 2 if a signal has ended it. @returns {Promise<number>} */
-function ended(/** @type {string[]} */ [program = '', ...args], /** @type {'inherit' | 'pipe'} */ output, /** @type {(text: string) => void} */ hear) {
+function runToExit(/** @type {string[]} */ [program = '', ...args], /** @type {'inherit' | 'pipe'} */ output, /** @type {(text: string) => void} */ hear) {
   return new Promise((resolve, reject) => {
     const env = { ...process.env, FARM_TEST_TIMES: times };
     const child = spawn(program, args, { cwd: top, stdio: ['ignore', output, output], env, detached: true });

@@ -1,7 +1,6 @@
-// Measures how long jobs take that begin at once on one node of a lab, as plain programs, by mosrun and by mosrun -b, next to the ideal time.
-// The ideal shares the work by the speeds that the nodes have while all of them compute. The machines share the host's cores, so these speeds are measured.
+// Times jobs started together on one lab node (plain, mosrun and mosrun -b) against the ideal, which divides the work by node speed under full load. Speeds are measured because the machines share the host's cores.
 import { setTimeout as delay } from 'node:timers/promises';
-import { bringFiles, type LabMachine, labMachines } from '../lab-console.ts';
+import { deployFiles, type LabMachine, labMachines } from '../lab-console.ts';
 import { type BalanceRow, type JobsRun, type Way, ways } from './table.ts';
 
 export interface LabChoice {
@@ -28,29 +27,27 @@ interface BalanceLab {
   readonly signal: AbortSignal;
 }
 
-/** Seconds of computing that are measured, with time before and after in which the other nodes may still begin and end. */
+/** Seconds of measured computation, with margins for the other nodes to start and finish. */
 const spin = { before: 4, seconds: 15, after: 3 };
-/** Seconds within which an agent begins. */
-const agentIn = 120;
-/** Seconds within which all nodes know a changed flag. */
-const knownIn = 60;
-/** Seconds within which a node is at rest after its jobs: the load that it reports falls slowly. */
-const quietIn = 150;
-/** The mean number of programs that want a processor on a node at rest, such as the agent and systemd. A program that always computes counts as 1. */
-const restMost = 0.8;
-/** Milliseconds between two questions, because answering them is work, too. */
-const lookAgain = 5000;
+const agentStartSeconds = 120;
+const flagPropagationSeconds = 60;
+/** The reported load decays slowly after the jobs end. */
+const idleTimeoutSeconds = 150;
+/** Mean runnable processes on an idle node (agent, systemd). A CPU-bound program counts as 1. */
+const maxIdleLoad = 0.8;
+/** Polling adds load, so keep it infrequent. */
+const pollIntervalMs = 5000;
 /** The `speed` of a node on which one program that always computes makes a load of 100. */
 const standardSpeed = 10_000;
 /** A node with this flag of `status` takes no guests. */
 const block = 16;
 const place = '/run/bench-balance';
 
-/** Calls `found` with each row as soon as it is measured. Puts everything back, also when a step fails or `signal` ends the measurement. */
+/** Calls `found` with each measured row. Restores the lab even on failure or abort. */
 export async function measureLab(choice: LabChoice, found: (row: BalanceRow) => void): Promise<void> {
   const { directory, sizes, work, programs: files, signal } = choice;
   const consoles = labMachines(directory, Math.max(...sizes));
-  const { place: programs, remove } = await bringFiles(directory, 'bench-balance', files, consoles);
+  const { place: programs, remove } = await deployFiles(directory, 'bench-balance', files, consoles);
   const machines: Machine[] = [];
   try {
     for (const machine of consoles) machines.push({ ...machine, id: await idOf(machine, signal) });
@@ -59,10 +56,10 @@ export async function measureLab(choice: LabChoice, found: (row: BalanceRow) => 
     const lab = { machines, first, programs, signal };
     if (choice.ways.includes('plain') && !/^ADOPT=(users|all)$/m.test(await first.on('cat /etc/openmosix/openmosix.config')))
       throw new Error('plain programs are not adopted in this farm: write openmosix: { adopt: users } in its profile, or leave them out by --ways');
-    await allows(lab, machines.length);
-    // The first job of a node makes it read files from the server, which it has from then on.
+    await limitGuestsTo(lab, machines.length);
+    // Warm each node's file cache with one job.
     for (const { id } of machines) await first.on(`mosrun -${id} perl ${programs}/job.pl work 1 1`);
-    await atRest(lab);
+    await waitUntilIdle(lab);
     const [alone = 0] = await speeds(lab, 1);
     const rounds = Math.round(alone * work);
     for (const size of sizes) found(await measure(lab, size, choice, rounds, alone));
@@ -76,65 +73,65 @@ export async function measureLab(choice: LabChoice, found: (row: BalanceRow) => 
 
 async function measure(lab: BalanceLab, size: number, { jobs, ways: wanted }: LabChoice, rounds: number, alone: number): Promise<BalanceRow> {
   const relative = (speeds: readonly number[]): readonly number[] => speeds.map((speed) => speed / alone);
-  await allows(lab, size);
-  await atRest(lab);
+  await limitGuestsTo(lab, size);
+  await waitUntilIdle(lab);
   const before = await speeds(lab, size);
   process.stderr.write(`${size} nodes: each as fast as ${relative(before).map((speed) => speed.toFixed(2))} of the first alone\n`);
-  await atRest(lab);
+  await waitUntilIdle(lab);
   const runs: JobsRun[] = [];
   for (const way of wanted) {
     const done = await run(lab, jobs, rounds, way);
     process.stderr.write(`${size} nodes, ${way}: ${done.seconds.toFixed(1)} s, ${done.moves.length} moves, and ${done.failedMoves} that failed\n`);
     runs.push(done);
-    await atRest(lab);
+    await waitUntilIdle(lab);
   }
   const after = await speeds(lab, size);
   const sum = [...before, ...after].reduce((total, speed) => total + speed, 0) / 2;
   return { size, jobs, rounds, before: relative(before), after: relative(after), ideal: (jobs * rounds) / sum, runs };
 }
 
-/** Returns the machine's number in the map. Throws if the machine does not come up, or has flags from somebody, which the benchmark would undo. */
+/** Returns the machine's node id. Throws if it does not come up, or has flags that the benchmark would clear. */
 async function idOf({ name, on }: LabMachine, signal: AbortSignal): Promise<number> {
-  for (const until = Date.now() + agentIn * 1000; ; ) {
+  for (const until = Date.now() + agentStartSeconds * 1000; ; ) {
     const [, id, status] = /^id (\d+) (.*)$/m.exec(await on('echo id $(cat /hpc/admin/mospe) $(mosctl status 2>&1)')) ?? [];
     if (status === 'up') return Number(id);
     if (status?.startsWith('up ')) throw new Error(`${name} is ${status}, and is to be without flags: mosctl noblock, nostay, nolstay, noquiet, there`);
-    if (Date.now() > until) throw new Error(`${name} is not in the cluster after ${agentIn} s: systemctl status farm-agent, there`);
+    if (Date.now() > until) throw new Error(`${name} is not in the cluster after ${agentStartSeconds} s: systemctl status farm-agent, there`);
     await delay(3000, undefined, { signal });
   }
 }
 
 /** Lets only the first `size` nodes take guests, and waits until the first node knows this. */
-async function allows({ machines, first, signal }: BalanceLab, size: number): Promise<void> {
+async function limitGuestsTo({ machines, first, signal }: BalanceLab, size: number): Promise<void> {
   for (const [index, { on }] of machines.entries()) await on(`mosctl ${index < size ? 'noblock' : 'block'}`);
-  for (const until = Date.now() + knownIn * 1000; ; ) {
-    const flags = await looked(machines, first, 'status');
+  for (const until = Date.now() + flagPropagationSeconds * 1000; ; ) {
+    const flags = await readNodeValues(machines, first, 'status');
     if (flags.every((status, index) => ((status & block) !== 0) === index >= size)) return;
-    if (Date.now() > until) throw new Error(`after ${knownIn} s ${first.name} does not know who takes guests`);
+    if (Date.now() > until) throw new Error(`after ${flagPropagationSeconds} s ${first.name} does not know who takes guests`);
     await delay(2000, undefined, { signal });
   }
 }
 
-/** Waits until there are no jobs, and no other programs want the processors. */
-async function atRest({ machines, first, signal }: BalanceLab): Promise<void> {
-  for (const until = Date.now() + quietIn * 1000; ; ) {
+/** Waits until no jobs or other programs use the CPUs. */
+async function waitUntilIdle({ machines, first, signal }: BalanceLab): Promise<void> {
+  for (const until = Date.now() + idleTimeoutSeconds * 1000; ; ) {
     const [loads, paces, cpus, guests] = [
-      await looked(machines, first, 'load'),
-      await looked(machines, first, 'speed'),
-      await looked(machines, first, 'cpus'),
-      await looked(machines, first, 'guests'),
+      await readNodeValues(machines, first, 'load'),
+      await readNodeValues(machines, first, 'speed'),
+      await readNodeValues(machines, first, 'cpus'),
+      await readNodeValues(machines, first, 'guests'),
     ];
     const wanted = loads.map((load, index) => (load / 100) * (cpus[index] ?? 0) * ((paces[index] ?? 0) / standardSpeed));
     const own = Number(/^own (\d+)$/m.exec(await first.on('echo own $(ls /hpc/jobs | wc -l)'))?.[1]);
-    if (own === 0 && guests.every((count) => count === 0) && wanted.every((programs) => programs <= restMost)) return;
+    if (own === 0 && guests.every((count) => count === 0) && wanted.every((programs) => programs <= maxIdleLoad)) return;
     const what = `${own} jobs of ${first.name}, guests ${guests}, programs that want a processor ${wanted.map((programs) => programs.toFixed(1))}`;
-    if (Date.now() > until) throw new Error(`not at rest after ${quietIn} s: ${what}: does something else run there?`);
-    await delay(lookAgain, undefined, { signal });
+    if (Date.now() > until) throw new Error(`not at rest after ${idleTimeoutSeconds} s: ${what}: does something else run there?`);
+    await delay(pollIntervalMs, undefined, { signal });
   }
 }
 
 /** Reads `file` of each node below /hpc/nodes, as the first node knows it. */
-async function looked(machines: readonly Machine[], first: Machine, file: string): Promise<readonly number[]> {
+async function readNodeValues(machines: readonly Machine[], first: Machine, file: string): Promise<readonly number[]> {
   const said = await first.on(`echo known $(cat ${machines.map(({ id }) => `/hpc/nodes/${id}/${file}`).join(' ')})`);
   const words = (/^known (.*)$/m.exec(said)?.[1] ?? '').split(' ');
   return machines.map((_, index) => Number(words[index]));
@@ -164,7 +161,7 @@ async function run({ machines, first, programs, signal }: BalanceLab, jobs: numb
   }
   const [, began, ended, failed] = over;
   const said = await first.on(`cat ${place}/said/*`);
-  const right = Array.from({ length: jobs }, (_, index) => `${index + 1} ${worked(index + 1, rounds)}`);
+  const right = Array.from({ length: jobs }, (_, index) => `${index + 1} ${expectedResult(index + 1, rounds)}`);
   const lines = new Set(said.split('\n'));
   const wrong = right.filter((line) => !lines.delete(line));
   if (wrong.length > 0 || Number(failed) > 0)
@@ -179,7 +176,7 @@ async function run({ machines, first, programs, signal }: BalanceLab, jobs: numb
 }
 
 /** Returns the number that job.pl prints for job `number`. */
-function worked(number: number, rounds: number): number {
+function expectedResult(number: number, rounds: number): number {
   const prime = 1_000_003;
   // The job does x -> a x + b `rounds` times; here the step itself is doubled, so a few steps are enough.
   let [a, b] = [31, 7];

@@ -18,14 +18,14 @@ function makespans(): string {
   return table(['nodes', 'ideal, s', 'no balancing, s', 'balanced, s', 'over the ideal', 'moves', '`mosrun -b`, s'], lines);
 }
 
-interface Scene {
+interface Fixture {
   readonly nodes: number;
   readonly load: number;
   /** Every second node has twice the speed. */
   readonly mixed: boolean;
 }
 
-function arriving({ nodes, load, mixed }: Scene): readonly (string | number)[] {
+function arriving({ nodes, load, mixed }: Fixture): readonly (string | number)[] {
   const begun = performance.now();
   const arrivals = randomArrivals(nodes, load, arriveFor, meanWork, 7);
   const speedOf = (node: number) => (mixed && node % 2 === 0 ? 20_000 : 10_000);
@@ -36,10 +36,10 @@ function arriving({ nodes, load, mixed }: Scene): readonly (string | number)[] {
   const compared = ({ responses }: Outcome) => over(mean(responses), best);
   const perJob = ({ migrations }: Outcome) => (migrations / arrivals.length).toFixed(2);
   process.stderr.write(`${nodes} nodes, load ${load}${mixed ? ', mixed' : ''}: ${Math.round((performance.now() - begun) / 1000)} s\n`);
-  const scene = [mixed ? `${nodes}, two speeds` : nodes, load, arrivals.length, (best / 1000).toFixed(1)];
+  const fixture = [mixed ? `${nodes}, two speeds` : nodes, load, arrivals.length, (best / 1000).toFixed(1)];
   const gained = move.moved.filter((index) => (move.responses[index] ?? 0) <= (random.responses[index] ?? 0)).length;
   const moving = [compared(move), perJob(move), move.pingPongs, `${Math.round((100 * gained) / move.moved.length)} %`];
-  return [...scene, compared(random), compared(roundRobin), ...moving, compared(placed), perJob(placed), placed.pingPongs];
+  return [...fixture, compared(random), compared(roundRobin), ...moving, compared(placed), perJob(placed), placed.pingPongs];
 }
 
 const head = [
@@ -58,13 +58,13 @@ const head = [
   'ping-pongs',
 ];
 
-const scenes: readonly Scene[] = [
+const scenes: readonly Fixture[] = [
   ...[10, 30, 100, 300, 1000, 2000].map((nodes) => ({ nodes, load: 0.7, mixed: false })),
   ...[10, 100].map((nodes) => ({ nodes, load: 0.95, mixed: false })),
   ...[10, 100].map((nodes) => ({ nodes, load: 0.7, mixed: true })),
 ];
 
-/** Measures all and writes it into `page`, or, only of the sizes in `nodes`, prints. */
+/** Writes all measurements to `page`. With `nodes`, only prints those sizes. */
 export function main(page: string, nodes: string | undefined): void {
   if (nodes !== undefined) {
     const wanted = nodes.split(',').map(Number);

@@ -1,15 +1,15 @@
 // Writes the measurements of a lab as a Markdown table.
 
-/** The words before a job's program, for each way to start it. A plain program has to be adopted. */
+/** Command prefix for each start method. A plain program must be adopted. */
 export const ways = { plain: '', mosrun: 'mosrun', placed: 'mosrun -b' } as const;
 export type Way = keyof typeof ways;
 
 /** One run of all jobs. */
 export interface JobsRun {
   readonly way: Way;
-  /** From the begin of the first job to the end of the last one. */
+  /** From the first job's start to the last job's end. */
   readonly seconds: number;
-  /** `from` is a node's name, `to` a node's number. `total` and `frozen` are milliseconds: the whole move, and the time that the job stood still. */
+  /** `from` is a node name, `to` a node id. `total` and `frozen` are migration and freeze times in ms. */
   readonly moves: readonly { readonly from: string; readonly to: number; readonly total: number; readonly frozen: number }[];
   readonly failedMoves: number;
 }

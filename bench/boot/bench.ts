@@ -3,7 +3,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
-import { FarmError, sentence } from '../../src/base/errors.ts';
+import { FarmError, errorMessage } from '../../src/base/errors.ts';
 import { run } from '../../src/base/processes.ts';
 import { numberArgument } from '../../src/cli/options.ts';
 import { commandPath } from '../../src/cli/package.ts';
@@ -41,7 +41,7 @@ export async function bench(args: readonly string[], peerProgram: string): Promi
     return 0;
   } catch (error) {
     const reason: unknown = abort.signal.aborted ? abort.signal.reason : error;
-    process.stderr.write(`bench: ${sentence(reason)}\n${reason instanceof FarmError && reason.hint !== undefined ? `  ${reason.hint}\n` : ''}`);
+    process.stderr.write(`bench: ${errorMessage(reason)}\n${reason instanceof FarmError && reason.hint !== undefined ? `  ${reason.hint}\n` : ''}`);
     return 2;
   } finally {
     rmSync(join(directory, 'peer'), { recursive: true, force: true }); // gigabytes of roots

@@ -7,7 +7,7 @@ import { followFile } from '../../src/lab/follow.ts';
 import { type Lab, startLab } from '../../src/lab/lab.ts';
 import { lineSplitter } from '../../src/lab/line-splitter.ts';
 import { type MachineStage, openStages } from '../../src/lab/stages.ts';
-import { countProcessorTime, type ProcessorTime } from './processor-time.ts';
+import { measureCpuTime, type CpuTime } from './processor-time.ts';
 import type { BenchFarm, Side } from './sides.ts';
 import { type BootLog, type BootProgress, type NodeBoot, openBoot, stages } from './stages.ts';
 
@@ -20,7 +20,7 @@ export type StageSeconds = Readonly<Record<string, number>>;
 
 export interface Measured {
   readonly nodes: readonly { readonly node: string; readonly seconds: StageSeconds }[];
-  readonly processorTime: ProcessorTime;
+  readonly processorTime: CpuTime;
   /** Megabytes that the servers sent to one machine: the payload of NFS, and all Ethernet frames. */
   readonly megabytes: { readonly nfs: number; readonly all: number };
 }
@@ -38,7 +38,7 @@ type PowerOn = ReadonlyMap<string, number>;
 /** Boots the first `count` nodes of `farm` at once. Throws `bench.failed` unless every machine came up with the root and the NFS server of `side`. */
 export async function bootOnce(side: Side, farm: BenchFarm, count: number, directory: string, signal: AbortSignal): Promise<Measured> {
   const nodes = farm.nodes.slice(0, count);
-  const processorTime = countProcessorTime(side);
+  const cpuTime = measureCpuTime(side);
   const lab = await startLab({
     directory,
     farmDirectory: farm.directory,
@@ -53,7 +53,7 @@ export async function bootOnce(side: Side, farm: BenchFarm, count: number, direc
     const since: PowerOn = new Map(machines.map((machine) => [machine.name, machine.since]));
     const log = openBoot(nodes);
     await follow(lab, log, since, signal);
-    const used = await processorTime(lab);
+    const used = await cpuTime(lab);
     const megabytes = await sent(lab, farm.labNetwork.interface, count);
     await verify(side, lab, log.boots);
     return {
@@ -69,10 +69,10 @@ export async function bootOnce(side: Side, farm: BenchFarm, count: number, direc
   }
 }
 
-async function sent(lab: Lab, card: string, machines: number): Promise<Measured['megabytes']> {
+async function sent(lab: Lab, nic: string, machines: number): Promise<Measured['megabytes']> {
   const sockets = String(await lab.exec('ss', ['-Htni', 'sport = :2049']));
   const nfs = [...sockets.matchAll(/bytes_acked:(\d+)/g)].reduce((sum, [, bytes]) => sum + Number(bytes), 0);
-  const [{ stats64 }] = JSON.parse(String(await lab.exec('ip', ['-json', '-stats', 'link', 'show', card])));
+  const [{ stats64 }] = JSON.parse(String(await lab.exec('ip', ['-json', '-stats', 'link', 'show', nic])));
   return { nfs: nfs / machines / 1e6, all: stats64.tx.bytes / machines / 1e6 };
 }
 
@@ -82,14 +82,14 @@ function secondsSince(start: number, at: NodeBoot['at']): StageSeconds {
 
 async function follow(lab: Lab, log: BootLog, since: PowerOn, signal: AbortSignal): Promise<void> {
   const view = openStages(process.stdout, systemClock);
-  const trouble = new AbortController();
-  const timer = setInterval(() => void look(lab, trouble), lookMilliseconds);
+  const failure = new AbortController();
+  const timer = setInterval(() => void watchLab(lab, failure), lookMilliseconds);
   const late = AbortSignal.timeout(since.size * minutesPerMachine * 60_000);
   const take = lineSplitter((line) => {
     try {
       log.take(line);
     } catch (error) {
-      trouble.abort(error);
+      failure.abort(error);
     }
   });
   const onChunk = (chunk: Buffer): boolean => {
@@ -98,26 +98,26 @@ async function follow(lab: Lab, log: BootLog, since: PowerOn, signal: AbortSigna
     return log.isComplete;
   };
   try {
-    await followFile(lab.serveLog, onChunk, AbortSignal.any([signal, trouble.signal, late]));
+    await followFile(lab.serveLog, onChunk, AbortSignal.any([signal, failure.signal, late]));
   } finally {
     clearInterval(timer);
     view.close();
   }
   signal.throwIfAborted();
-  trouble.signal.throwIfAborted();
+  failure.signal.throwIfAborted();
   const waiting = log.boots.filter(({ boot }) => boot.at.up === undefined).map(({ node, boot }) => `${node.name} (${reached(boot)?.title ?? 'switched on'})`);
   if (waiting.length > 0) throw new FarmError('bench.failed', `not up after ${since.size * minutesPerMachine} minutes: ${waiting.join(', ')}`);
 }
 
-/** Aborts `trouble` if a machine or the server has ended: nothing more would come. */
-async function look(lab: Lab, trouble: AbortController): Promise<void> {
+/** Aborts `failure` if a machine or the server has exited. */
+async function watchLab(lab: Lab, failure: AbortController): Promise<void> {
   try {
     const { machines, serve } = await lab.status();
     const ended = machines.find(({ state }) => state !== 'running');
     if (serve.state === 'ended') throw new FarmError('bench.failed', `the server ended: ${serve.ended}`, `its log: ${lab.serveLog}`);
     if (ended !== undefined) throw new FarmError('bench.failed', `${ended.name} ended: ${ended.ended}`, `its console: ${ended.log}`);
   } catch (error) {
-    trouble.abort(error);
+    failure.abort(error);
   }
 }
 
@@ -130,7 +130,7 @@ function shown({ node: { name }, boot }: BootProgress, since: PowerOn): MachineS
   return { name, since: since.get(name) ?? 0, stage: stage?.shown ?? 'DHCP', until: boot.at.up, detail: stage?.title ?? 'switched on' };
 }
 
-/** Verifies that each node has the root of `side`, that its systemd is content, and that its NFS connection leads to the server of `side`. */
+/** Verifies that each node uses the root and NFS server of `side`, and that systemd is healthy. */
 async function verify(side: Side, lab: Lab, boots: readonly BootProgress[]): Promise<void> {
   const sockets = (await lab.exec('ss', ['-Htnp', 'state', 'established', 'sport = :2049'])).toString().split('\n');
   for (const { node, boot } of boots) {

@@ -27,9 +27,9 @@ export async function writeRoot(base: Base, client: TagClient, directory: string
     await put(bytes, object);
     if (object.directory !== undefined) {
       for (const entry of object.directory.visible(client, 0)) await write(`${path}/${entry.name}`, entry.id);
-      await setImmediate(undefined, { signal }); // lets Ctrl-C in
+      await setImmediate(undefined, { signal }); // yield so that Ctrl-C is handled
     }
-    dress(bytes, object);
+    applyAttributes(bytes, object);
   }
 }
 
@@ -43,8 +43,8 @@ async function put(path: Buffer, { kind, target, content, device }: BaseObject):
   else throw new Error(`${path}: a ${kind} cannot be written to disk`);
 }
 
-/** Sets the mode after the owner, whose change removes set-id bits (chown(2)), and the time of a directory after its content is there. */
-function dress(path: Buffer, { kind, uid, gid, mode, mtime }: BaseObject): void {
+/** Sets the mode after the owner, since chown(2) clears set-id bits, and a directory's time after its contents. */
+function applyAttributes(path: Buffer, { kind, uid, gid, mode, mtime }: BaseObject): void {
   const time = mtime.seconds + mtime.nanoseconds / 1e9;
   if (kind === 'symlink') {
     lchownSync(path, uid, gid);

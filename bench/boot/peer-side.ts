@@ -14,7 +14,7 @@ import type { BenchFarm, Side } from './sides.ts';
 /** How kernel and initramfs get to the machines. */
 export type Delivery = 'tftp' | 'http';
 
-/** What peer.ts is told, as a JSON file. */
+/** Passed to peer.ts as a JSON file. */
 export interface PeerSettings {
   readonly address: string;
   /** dnsmasq sends router advertisements only on an interface that has an address in their prefix. */

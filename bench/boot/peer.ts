@@ -4,7 +4,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { sentence } from '../../src/base/errors.ts';
+import { errorMessage } from '../../src/base/errors.ts';
 import { openLog } from '../../src/base/log.ts';
 import { run } from '../../src/base/processes.ts';
 import { readReport, reportPath, type Stage } from '../../src/cluster/messages/server/report.ts';
@@ -16,7 +16,7 @@ const log = openLog('json', process.stdout);
 const children: ChildProcess[] = [];
 let ending = false;
 
-/** Starts a program. Its lines go to `onLine`, and to stderr for people. Settles with the first line that matches `ready`. */
+/** Starts a program, passing its lines to `onLine` and stderr. Resolves when one matches `ready`. */
 function start(command: string, args: readonly string[], ready: RegExp, onLine: (line: string) => void): Promise<void> {
   const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'] });
   children.push(child);
@@ -33,7 +33,7 @@ function start(command: string, args: readonly string[], ready: RegExp, onLine: 
   });
 }
 
-/** Ends with status 0, or with status 2 if something went `wrong`. rpcbind ends with the namespace of the lab. */
+/** Exits with 0, or 2 if `wrong` is given. rpcbind dies with the lab's namespace. */
 function end(wrong?: string): void {
   if (ending) return;
   ending = true;
@@ -65,7 +65,7 @@ interface HttpDone {
   status?: number;
 }
 
-/** With -vvv busybox prints for each connection what was asked, what was answered, and when the connection was closed. */
+/** With -vvv busybox logs each request, response and close. */
 function startHttpd({ port, directory }: { readonly port: number; readonly directory: string }): void {
   const asked = new Map<string, HttpDone>();
   const begun = start('busybox', ['httpd', '-f', '-vvv', '-p', `${settings.address}:${port}`, '-h', directory], /^never$/, (line) => {
@@ -76,10 +76,10 @@ function startHttpd({ port, directory }: { readonly port: number; readonly direc
     if (what === 'closed') log('info', 'http.done', { ...done });
   });
   // busybox prints nothing when it is ready; it listens before dnsmasq has answered anybody.
-  begun.catch((error: unknown) => end(sentence(error)));
+  begun.catch((error: unknown) => end(errorMessage(error)));
 }
 
-/** Takes the reports of initramfs and agent, by the rules of farm serve. */
+/** Receives initramfs and agent reports like farm serve. */
 function startCollector(): Promise<void> {
   const stages = new Map<string, Stage>();
   const server = createServer(async (request, response) => {
@@ -110,5 +110,5 @@ try {
   await Promise.all([startCollector(), startGanesha(), startDnsmasq()]);
   log('info', 'serve.ready', { pid: process.pid });
 } catch (error) {
-  end(sentence(error));
+  end(errorMessage(error));
 }

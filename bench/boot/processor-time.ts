@@ -1,4 +1,4 @@
-// Counts who used the processors during a boot: servers, machines, or other programs. The last tell how far the times can be trusted.
+// Splits CPU time during a boot into servers, machines and other programs. The last indicates measurement noise.
 import { cpus } from 'node:os';
 import type { Lab } from '../../src/lab/lab.ts';
 import type { Side } from './sides.ts';
@@ -6,15 +6,15 @@ import type { Side } from './sides.ts';
 /** USER_HZ: the unit of times in /proc/PID/stat, 100 on every architecture with QEMU (time(7)). */
 const ticksPerSecond = 100;
 
-/** Seconds of processor time. */
-export interface ProcessorTime {
+/** In seconds. */
+export interface CpuTime {
   readonly servers: number;
   readonly machines: number;
   readonly others: number;
 }
 
-/** Starts to count. Call the function that it returns while the lab is still up: that one ends the count. */
-export function countProcessorTime(side: Side): (lab: Lab) => Promise<ProcessorTime> {
+/** Starts measuring. Call the returned function to stop, while the lab is still up. */
+export function measureCpuTime(side: Side): (lab: Lab) => Promise<CpuTime> {
   const before = busySeconds();
   return async (lab) => {
     const stats = (await lab.exec('sh', ['-c', 'cat /proc/[0-9]*/stat 2>/dev/null || true'])).toString().trim().split('\n');

@@ -1,7 +1,7 @@
 // Summarises the boots: for each stage the median and the slowest machine of each side, and the ratio of farm's time to the peer's.
 import { table } from '../../src/cli/text.ts';
 import type { Boot, StageSeconds } from './boot-once.ts';
-import type { ProcessorTime } from './processor-time.ts';
+import type { CpuTime } from './processor-time.ts';
 import type { Side } from './sides.ts';
 import { stages } from './stages.ts';
 
@@ -24,7 +24,7 @@ interface Summary {
   readonly ours: string;
   readonly peer: string;
   readonly stages: readonly StageSummary[];
-  readonly processorTime: { readonly ours: ProcessorTime; readonly peer: ProcessorTime };
+  readonly processorTime: { readonly ours: CpuTime; readonly peer: CpuTime };
   readonly megabytes: readonly { readonly title: string; readonly ours: number; readonly peer: number }[];
 }
 
@@ -52,10 +52,10 @@ export function summarise(boots: readonly Boot[], ours: Side, peers: readonly Si
         const theirs = figuresOf(peer, row);
         return { name: row.name, title: row.title, ours: own, peer: theirs, ratio: { median: own.median / theirs.median, max: own.max / theirs.max } };
       });
-      const processorTime = { ours: meanTime(of(ours)), peer: meanTime(of(peer)) };
+      const cpuTime = { ours: meanTime(of(ours)), peer: meanTime(of(peer)) };
       const sent = (side: Side, part: keyof Boot['megabytes']) => figures(of(side).map((boot) => boot.megabytes[part])).median;
       const megabytes = (['nfs', 'all'] as const).map((title) => ({ title, ours: sent(ours, title), peer: sent(peer, title) }));
-      return { megabytes, machines, runs: of(ours).length, ours: ours.title, peer: peer.title, stages: compared, processorTime };
+      return { megabytes, machines, runs: of(ours).length, ours: ours.title, peer: peer.title, stages: compared, processorTime: cpuTime };
     }),
   );
 }
@@ -67,8 +67,8 @@ function figures(values: readonly number[]): Figures {
   return { median: (at(Math.floor(middle)) + at(Math.ceil(middle))) / 2, max: at(sorted.length - 1) };
 }
 
-function meanTime(boots: readonly Boot[]): ProcessorTime {
-  const mean = (of: (time: ProcessorTime) => number): number => boots.reduce((sum, { processorTime }) => sum + of(processorTime), 0) / boots.length;
+function meanTime(boots: readonly Boot[]): CpuTime {
+  const mean = (of: (time: CpuTime) => number): number => boots.reduce((sum, { processorTime: cpuTime }) => sum + of(cpuTime), 0) / boots.length;
   return { servers: mean(({ servers }) => servers), machines: mean(({ machines }) => machines), others: mean(({ others }) => others) };
 }
 
@@ -76,14 +76,14 @@ export function summaryText(summaries: readonly Summary[]): string {
   return summaries.map(oneText).join('\n');
 }
 
-/** If the last of these differs between the sides, so do the times above, for no fault of the servers. */
-const users: readonly (readonly [keyof ProcessorTime, string])[] = [
+/** If the last of these differs between sides, the times above are skewed. */
+const users: readonly (readonly [keyof CpuTime, string])[] = [
   ['servers', "the side's servers"],
   ['machines', 'the machines (QEMU)'],
   ['others', 'all else on this computer'],
 ];
 
-function oneText({ machines, runs, ours, peer, stages: compared, processorTime, megabytes }: Summary): string {
+function oneText({ machines, runs, ours, peer, stages: compared, processorTime: cpuTime, megabytes }: Summary): string {
   const head = `${machines} at once, ${runs} ${runs === 1 ? 'run' : 'runs'} a side, seconds from power-on (but the last line), median and slowest machine`;
   const cells = compared.map((row) => [
     row.title,
@@ -95,8 +95,8 @@ function oneText({ machines, runs, ours, peer, stages: compared, processorTime, 
   const times = [
     ['PROCESSOR SECONDS OF A BOOT', 'OURS', 'PEER', 'OURS/PEER'],
     ...users.map(([name, title]) => {
-      const own = processorTime.ours[name];
-      const theirs = processorTime.peer[name];
+      const own = cpuTime.ours[name];
+      const theirs = cpuTime.peer[name];
       return [title, own.toFixed(1), theirs.toFixed(1), (own / theirs).toFixed(2)];
     }),
   ];

@@ -5,7 +5,7 @@ import type { Farm, Network, Node } from '../../src/farm/config/farm.ts';
 import type { LabNetwork, ServeCommand } from '../../src/lab/lab-plan.ts';
 import type { Base } from '../../src/tree/base.ts';
 
-/** A node that a virtual network card can be. */
+/** A node with a MAC address, as a virtual NIC needs. */
 export type BenchNode = Node & { readonly mac: Mac };
 
 export interface BenchFarm {

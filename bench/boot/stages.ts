@@ -36,12 +36,12 @@ export interface BootProgress {
 
 export interface BootLog {
   readonly boots: readonly BootProgress[];
-  /** Takes one line of the log; lines of other programs are passed over. Throws `bench.failed` when a node says that it cannot boot. */
+  /** Parses a log line, skipping those of other programs. Throws `bench.failed` if a node reports a boot failure. */
   take(line: string): void;
   readonly isComplete: boolean;
 }
 
-/** The fields of a log event that tell of a boot. */
+/** Boot-related fields of a log event. */
 interface LogEntry {
   readonly event: string;
   readonly time: string;
@@ -86,7 +86,7 @@ function parse(line: string): LogEntry | undefined {
   try {
     return line.startsWith('{') ? JSON.parse(line) : undefined;
   } catch {
-    return undefined; // the line is from a program that is no server of ours
+    return undefined; // not from one of our servers
   }
 }
 

@@ -61,7 +61,7 @@ console.log(JSON.stringify(figures));
 if (figures.alive === 0) console.error('the agent has heard from no other node');
 process.exit(figures.alive === 0 ? 2 : 0);
 
-/** Returns the seconds of processor time that a process has used; proc_pid_stat(5) counts hundredths. */
+/** Returns a process's CPU seconds; proc_pid_stat(5) counts hundredths. */
 function spent(pid) {
   const fields = readFileSync(`/proc/${pid}/stat`, 'latin1')
     .replace(/^.*\) /, '')

@@ -8,10 +8,10 @@ import { plot } from './plot.ts';
 
 /** Entries in a datagram without claims: our own and fifteen others. */
 const window = 16;
-/** Each round a node hears two datagrams, an answer to its own and one that another sends it: the formulas count steps of one. */
+/** A node receives two datagrams per round, a reply and a push; the formulas count one per step. */
 const stepsPerRound = 2;
 const killed = 5;
-const patienceSeconds = 60;
+const timeoutSeconds = 60;
 
 interface Row {
   readonly nodes: number;
@@ -22,17 +22,17 @@ interface Row {
   readonly formulaOldest: number;
   readonly bytes: number;
   readonly datagrams: number;
-  /** Seconds from the death of a node to the first and the last of the others that take it for dead. */
+  /** Seconds until the first and the last node detect a failure. */
   readonly first: number;
   readonly last: number;
-  /** Suspicions and deaths of nodes that live, for each node and hour. */
+  /** False suspicions and false deaths per node-hour. */
   readonly suspected: number;
   readonly buried: number;
 }
 
 function measure(nodes: number, loss: number): Row {
   const simulation = new Simulation({ nodes, seed: 1, loss });
-  // Three mean ages, and the first datagrams with them, are over by then.
+  // Warm-up covers three mean ages and the initial datagrams.
   const warm = Math.ceil(30 + 1.5 * meanAge(nodes, Math.min(window, nodes - 2)));
   simulation.run(warm * 1000);
   simulation.bytesPerSecond(1);
@@ -52,7 +52,7 @@ function measure(nodes: number, loss: number): Row {
   const since = simulation.now;
   const victims = Array.from({ length: Math.min(killed, Math.floor(nodes / 5)) }, (_, i) => nodes - i);
   for (const id of victims) simulation.kill(id);
-  simulation.run(patienceSeconds * 1000);
+  simulation.run(timeoutSeconds * 1000);
   const delays = victims.map((id) =>
     simulation.events.filter((event) => event.id === id && event.to === 'dead' && event.at >= since).map(({ at }) => (at - since) / 1000),
   );
@@ -61,7 +61,7 @@ function measure(nodes: number, loss: number): Row {
     if (new Set(found).size === 0 || found.length < survivors) throw new Error(`${found.length} of ${survivors} have noticed that ${victims[i]} is dead`);
   }
   const hours = (simulation.now / 3_600_000) * nodes;
-  // Everybody who hears of it has an event of its own: a rumour is one for each node.
+  // A false report causes one event on each node that receives it.
   const wrong = (to: 'suspect' | 'dead') => simulation.events.filter((event) => event.to === to && !victims.includes(event.id)).length / nodes / hours;
   return {
     nodes,
@@ -79,7 +79,7 @@ function measure(nodes: number, loss: number): Row {
   };
 }
 
-/** Measures, and writes the figures, the table and the plot into `docs`. Figures of other sizes that stand there stay. */
+/** Writes figures, table and plot to `docs`, preserving the figures of other sizes. */
 export function main(docs: string, args: string[]): void {
   const options = {
     nodes: { type: 'string', default: '10,30,100,300,1000,2000' },

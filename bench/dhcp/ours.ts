@@ -5,15 +5,15 @@ import { systemClock } from '../../src/base/clock.ts';
 import { openLog } from '../../src/base/log.ts';
 import { openLeases } from '../../src/dhcp/leases/lease-store.ts';
 import { startDhcpServer } from '../../src/dhcp/server.ts';
-import { Cards } from '../../src/farm/config/cards.ts';
+import { BootNics } from '../../src/farm/config/boot-nics.ts';
 import { loadFarm } from '../../src/farm/config/config.ts';
-import { place } from '../../src/farm/config/places.ts';
+import { placeClient } from '../../src/farm/config/places.ts';
 import { indexFarm } from '../../src/farm/config/registry.ts';
 
 const [name = '', directory = ''] = process.argv.slice(2);
 const farm = loadFarm(directory);
 const registry = indexFarm(farm);
-const cards = new Cards();
+const nics = new BootNics();
 const [network] = farm.networks;
 if (network === undefined) throw new Error('farm.yaml has no network');
 const log = openLog('json');
@@ -21,9 +21,9 @@ const leases = openLeases({ path: join(directory, 'leases'), log, clock: systemC
 const service = await startDhcpServer({
   address: network.server,
   interface: name,
-  questions: {
-    place: (asker) =>
-      place(asker, { farm, registry, cards, cardInUse: () => undefined, register: () => ({ reason: 'unknown-machine', detail: 'nobody registered it' }) }),
+  callbacks: {
+    place: (client) =>
+      placeClient(client, { farm, registry, cards: nics, nicInUse: () => undefined, register: () => ({ reason: 'unknown-machine', detail: 'nobody registered it' }) }),
     bootFile: () => undefined,
     mode: (link) => registry.networkOf(link)?.dhcp ?? 'off',
     isServer: (address) => address === network.server,

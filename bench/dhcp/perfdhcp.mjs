@@ -24,7 +24,7 @@ function read(text, rate, seconds) {
   const delays = [...timers(text)].sort((a, b) => a - b);
   return {
     offered: rate,
-    // perfdhcp falls behind its own rate when it has no processor to itself.
+    // perfdhcp falls below its rate without a dedicated CPU.
     begun: begun / seconds,
     finished: finished / seconds,
     exchanges: finished,

@@ -31,8 +31,8 @@ const halvings = values.smoke ? 0 : 2;
 const tolerableLoss = 0.01;
 /** A rate with losses is tried again, because something else on this machine may have caused them. */
 const tries = 2;
-/** How many machines ask a server that knows no nodes. */
-const strangers = 20_000;
+/** Client count when no nodes are registered. */
+const unknownClients = 20_000;
 
 const tag = `fbench${process.pid % 100_000}`;
 const space = { server: `${tag}s`, client: `${tag}c` };
@@ -59,7 +59,7 @@ function layWires() {
   }
 }
 
-/** Offers one rate, and counts the processor time and the memory of the server. */
+/** Runs one rate and measures the server's CPU time and memory. */
 async function offer(running, rate, clients) {
   const before = running.usage();
   const result = await perfdhcp({ space: space.client, address: server.address, rate, seconds, clients });
@@ -104,7 +104,7 @@ async function measure(name, count, ours) {
   say(`${name}, ${count} known nodes`);
   const running = await start(name, count, folder, space.server, ours);
   try {
-    const clients = count === 0 ? strangers : count;
+    const clients = count === 0 ? unknownClients : count;
     await offer(running, 200, clients); // warms the server up
     const limit = await limitOf(running, clients);
     if (values.smoke && limit === undefined) throw new Error(`${name} has not answered ${ladder[0]} exchanges a second`);

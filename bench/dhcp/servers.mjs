@@ -109,7 +109,7 @@ export async function start(name, count, folder, space, ours) {
   };
 }
 
-/** Returns the seconds of processor time and the resident megabytes of a process with all its threads. */
+/** Returns CPU seconds and resident MB of a process, including all threads. */
 function usage(pid) {
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
     .replace(/^.*\) /s, '')

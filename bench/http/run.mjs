@@ -10,16 +10,15 @@ import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { isSmoke, within } from '../smoke.mjs';
-import { peakMemory, processorSeconds, startFarm, startNginx } from './servers.mjs';
+import { peakMemory, cpuSeconds, startFarm, startNginx } from './servers.mjs';
 
 const run = promisify(execFile);
 const megabytes = isSmoke ? 2 : 100;
 const rounds = isSmoke ? 1 : 5;
-/** How many clients download at once. */
-const crowd = isSmoke ? 4 : 32;
+const concurrentClients = isSmoke ? 4 : 32;
 const storm = isSmoke ? 4 : 64;
-/** Seconds within which a server answers all downloads of one measurement. */
-const patience = isSmoke ? 60 : 600;
+/** Covers all downloads of one measurement. */
+const timeoutSeconds = isSmoke ? 60 : 600;
 
 async function freePort() {
   const server = createServer().listen(0, '127.0.0.1');
@@ -29,18 +28,18 @@ async function freePort() {
   return port;
 }
 
-/** Lets `clients` download at once, each `times` times. Returns MB/s, and the processor time of the server per GB. */
+/** Runs `clients` concurrent downloaders, `times` times each. Returns MB/s and server CPU time per GB. */
 async function measure(server, url, clients, times) {
-  const before = processorSeconds(server);
+  const before = cpuSeconds(server);
   const startedAt = performance.now();
-  // The clients are nice(1), because they compete with the server for the processors.
+  // The clients run under nice(1) because they compete with the server for CPU.
   const one = async () => {
     for (let count = 0; count < times; count += 1) await run('nice', ['-n', '10', 'curl', '-sSfk', '-o', '/dev/null', url]);
   };
   await Promise.all(Array.from({ length: clients }, one));
   const seconds = (performance.now() - startedAt) / 1000;
   const total = clients * times * megabytes;
-  return { rate: total / seconds, cost: (processorSeconds(server) - before) / (total / 1000) };
+  return { rate: total / seconds, cost: (cpuSeconds(server) - before) / (total / 1000) };
 }
 
 const middle = (values) => values.sort((a, b) => a - b)[Math.floor(values.length / 2)];
@@ -53,7 +52,7 @@ async function echoDelay(port, url, clients) {
     socket.on('message', (datagram) => delays.push(Number(process.hrtime.bigint() - datagram.readBigUInt64LE()) / 1e6));
     setInterval(() => { const datagram = Buffer.alloc(300); datagram.writeBigUInt64LE(process.hrtime.bigint()); socket.send(datagram, ${port}, '127.0.0.1'); }, 5);
     process.stdin.resume().once('end', () => { console.log(JSON.stringify(delays)); process.exit(); });`;
-  // The asking process has real-time priority, so that its own waits do not count.
+  // The sender has real-time priority to exclude its own scheduling delays.
   const urgent = process.getuid?.() === 0 ? ['chrt', '-f', '1'] : [];
   const asking = spawn('env', [...urgent, process.execPath, '-e', script], { stdio: ['pipe', 'pipe', 'inherit'] });
   const downloads = Array.from({ length: clients }, async () => {
@@ -88,7 +87,7 @@ async function compare(servers, scheme, clients) {
   const measured = servers.map(({ name, child, urls }) => ({ name, child, url: urls[scheme], rates: [], costs: [] }));
   for (let round = 0; round < rounds; round += 1) {
     for (const { name, child, url, rates, costs } of measured) {
-      const { rate, cost } = await within(patience, name, measure(child, url, clients, clients === 1 ? 20 : 1));
+      const { rate, cost } = await within(timeoutSeconds, name, measure(child, url, clients, clients === 1 ? 20 : 1));
       rates.push(rate);
       costs.push(cost);
     }
@@ -111,10 +110,10 @@ async function bench(place) {
   const nginx = { name: 'nginx', urls: urls(nginxHttp, nginxHttps), child: await startNginx(place, directory, nginxHttp, nginxHttps, tls) };
   const servers = [farm, nginx];
   try {
-    for (const server of servers) await within(patience, server.name, checkBytes(server, digest));
+    for (const server of servers) await within(timeoutSeconds, server.name, checkBytes(server, digest));
     const rows = [];
-    for (const scheme of ['http', 'https']) for (const clients of [1, crowd]) rows.push(...(await compare(servers, scheme, clients)));
-    const delays = await within(patience, 'farm', echoDelay(echo, farm.urls.http, storm));
+    for (const scheme of ['http', 'https']) for (const clients of [1, concurrentClients]) rows.push(...(await compare(servers, scheme, clients)));
+    const delays = await within(timeoutSeconds, 'farm', echoDelay(echo, farm.urls.http, storm));
     if (delays.datagrams === 0) throw new Error('farm has answered no datagram');
     const memory = servers.map(({ name, child }) => ({ name, megabytes: peakMemory(child) }));
     return { processors: cpus().length, rows, delays, memory };

@@ -31,9 +31,9 @@ export async function startNginx(place, directory, port, tlsPort, tls) {
 }
 
 /** Lists a process and its descendants. */
-function family(pid) {
+function processTree(pid) {
   const children = readdirSync('/proc').filter((name) => /^\d+$/.test(name) && parent(name) === pid);
-  return [pid, ...children.flatMap((child) => family(Number(child)))];
+  return [pid, ...children.flatMap((child) => processTree(Number(child)))];
 }
 
 function fields(pid) {
@@ -50,15 +50,15 @@ function parent(pid) {
   }
 }
 
-/** Returns the seconds of processor time of a server with all its processes and threads. schedstat counts nanoseconds, proc_pid_stat(5) only ticks. */
-export function processorSeconds({ pid }) {
+/** Returns CPU seconds of all server processes and threads. schedstat has nanoseconds, proc_pid_stat(5) only ticks. */
+export function cpuSeconds({ pid }) {
   const ofThread = (member, thread) => Number(readFileSync(`/proc/${member}/task/${thread}/schedstat`, 'latin1').split(' ')[0]) / 1e9;
   const ofProcess = (member) => readdirSync(`/proc/${member}/task`).reduce((sum, thread) => sum + ofThread(member, thread), 0);
-  return family(pid).reduce((sum, member) => sum + ofProcess(member), 0);
+  return processTree(pid).reduce((sum, member) => sum + ofProcess(member), 0);
 }
 
 /** Returns the largest resident memory of a server so far, in MB, summed over its processes. */
 export function peakMemory(/** @type {import('node:child_process').ChildProcess} */ { pid }) {
   const peak = (member) => Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${member}/status`, 'latin1'))?.[1] ?? 0) / 1024;
-  return family(pid).reduce((sum, member) => sum + peak(member), 0);
+  return processTree(pid).reduce((sum, member) => sum + peak(member), 0);
 }

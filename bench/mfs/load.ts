@@ -15,7 +15,7 @@ const parts = (below ?? '').split('/').filter((part) => part !== '');
 const pieceBytes = 131_072;
 const window = 16;
 
-/** A walk as `noac,lookupcache=none` has it: each name is looked up, and each directory's attributes are asked before it is searched. */
+/** Walks a path as with `noac,lookupcache=none`: GETATTR on each directory, then LOOKUP. */
 async function walk(from: Buffer, names: readonly string[]): Promise<Buffer> {
   let at = from;
   for (const name of names) {

@@ -20,8 +20,8 @@ const { values: options } = parseArgs({
   },
 });
 if (options.smoke) options.rounds = '1';
-/** Seconds within which a server answers one round. */
-const patience = 180;
+/** Time limit for one round, in seconds. */
+const roundTimeoutSeconds = 180;
 if (process.env['FARM_BENCH_INSIDE'] === undefined) {
   const inside = ['--net', '--mount', '--pid', '--fork', '--mount-proc', '--kill-child', process.execPath, ...process.argv.slice(1)];
   const { status } = spawnSync('unshare', inside, { stdio: 'inherit', env: { ...process.env, FARM_BENCH_INSIDE: '1' } });
@@ -53,8 +53,8 @@ async function compare() {
     for (let round = 0; round < Number(options.rounds); round += 1) {
       for (const { name, port, mountPort, path, below, rounds } of measured) {
         const args = [load, port, mountPort ?? port, path, below, ...(options.smoke ? ['--smoke'] : [])].map(String);
-        const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: patience * 1000 }).catch((error) => {
-          throw error.killed ? new Error(`${name} has not answered in ${patience} s`) : error;
+        const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: roundTimeoutSeconds * 1000 }).catch((error) => {
+          throw error.killed ? new Error(`${name} has not answered in ${roundTimeoutSeconds} s`) : error;
         });
         rounds.push(JSON.parse(stdout));
       }
@@ -103,7 +103,7 @@ async function startNode(program, self, folder) {
       child.on('exit', (code) => reject(new Error(`node ${self} ended with ${code}: ${said}`)));
     })
   );
-  await within(patience, `node ${self}`, ready);
+  await within(roundTimeoutSeconds, `node ${self}`, ready);
   return async () => {
     const spent = readFileSync(`/proc/${child.pid}/stat`, 'latin1')
       .replace(/^.*\) /, '')

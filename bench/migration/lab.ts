@@ -1,15 +1,15 @@
 // Runs the two nodes of the migration benchmark on the first two machines of a lab that is up.
 import { setTimeout as delay } from 'node:timers/promises';
-import { bringFiles, type LabMachine, labMachines } from '../lab-console.ts';
+import { deployFiles, type LabMachine, labMachines } from '../lab-console.ts';
 
 /** Node.js with the options that the agent has on nodes. */
 const node = '/usr/bin/node --max-semi-space-size=1 --single-threaded';
-/** Milliseconds that an emulated machine may take to answer. */
-const patience = 120_000;
+/** Allows for an emulated machine. */
+const replyTimeoutMs = 120_000;
 const orders = '/run/bench-orders';
 
 interface Nodes {
-  /** Measures moves of a job with `size` MiB of memory of this `kind`, which writes `rate` MB/s. Waits until `until` for the answer. */
+  /** Measures migrations of a job with `size` MiB of `kind` memory, dirtied at `rate` MB/s. `until` is the deadline. */
   readonly compare: (size: string, kind: string, rate: string, until: number) => Promise<object>;
   readonly close: () => Promise<void>;
 }
@@ -19,7 +19,7 @@ export async function labNodes(directory: string, files: Readonly<Record<string,
   const machines = labMachines(directory, 2).slice(0, 2);
   const [first, second] = machines;
   if (first === undefined || second === undefined) throw new Error('the lab has fewer than two machines');
-  const { place, remove } = await bringFiles(directory, 'bench-migration', files, machines);
+  const { place, remove } = await deployFiles(directory, 'bench-migration', files, machines);
   const start = async (machine: LabMachine, index: number): Promise<void> => {
     const ready = `cp ${place}/job.pl /tmp/; mount -o remount,size=90% /tmp; rm -f ${orders}; mkfifo ${orders}; : > /run/bench-answers`;
     const run = `${node} ${place}/node.mjs ${index} ${first.address} ${second.address} /sys/fs/cgroup/bench-migration`;
@@ -28,7 +28,7 @@ export async function labNodes(directory: string, files: Readonly<Record<string,
     await answers(machine, 1);
   };
   /** Waits for answer number `count`, a line of JSON. */
-  const answers = async (machine: LabMachine, count: number, until = Date.now() + patience): Promise<{ readonly error?: string }> => {
+  const answers = async (machine: LabMachine, count: number, until = Date.now() + replyTimeoutMs): Promise<{ readonly error?: string }> => {
     for (;;) {
       const said = (await machine.on('cat /run/bench-answers')).split('\n').filter((line) => line.startsWith('{'));
       if (said.length >= count) return JSON.parse(said[count - 1] ?? '');

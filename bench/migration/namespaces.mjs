@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 const names = ['fmb1', 'fmb2'];
 const addresses = ['10.97.0.1', '10.97.0.2'];
 const enter = fileURLToPath(new URL('enter.sh', import.meta.url));
-/** Runs a program whose output nobody needs; its complaints are in the error. */
+/** Runs a program, discarding stdout; stderr goes into the error. */
 const run = (program, ...args) => execFileSync(program, args, { stdio: ['ignore', 'ignore', 'pipe'] });
 const ip = (...args) => run('ip', ...args);
 
@@ -20,10 +20,10 @@ export async function namespaceNodes(image, rate, files) {
   for (const name of names) ip('netns', 'add', name);
   ip('link', 'add', 'veth1', 'netns', names[0], 'type', 'veth', 'peer', 'name', 'veth2', 'netns', names[1]);
   for (const [index, name] of names.entries()) {
-    const card = `veth${index + 1}`;
-    ip('-n', name, 'addr', 'add', `${addresses[index]}/24`, 'dev', card);
-    for (const each of ['lo', card]) ip('-n', name, 'link', 'set', each, 'up');
-    run('tc', '-n', name, 'qdisc', 'add', 'dev', card, 'root', 'tbf', 'rate', rate, 'burst', '256k', 'latency', '20ms');
+    const nic = `veth${index + 1}`;
+    ip('-n', name, 'addr', 'add', `${addresses[index]}/24`, 'dev', nic);
+    for (const each of ['lo', nic]) ip('-n', name, 'link', 'set', each, 'up');
+    run('tc', '-n', name, 'qdisc', 'add', 'dev', nic, 'root', 'tbf', 'rate', rate, 'burst', '256k', 'latency', '20ms');
   }
   // A cgroup for the nodes; cgroup2 may be mounted beside cgroup1.
   const group = `bench-migration-${process.pid}`;

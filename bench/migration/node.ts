@@ -1,5 +1,4 @@
-// Runs one of the two nodes of the migration benchmark: link, job engine and driver of moves, without balancer, deputies and /mfs.
-// Reads orders as lines of JSON from stdin, and answers each with one line of JSON.
+// Runs one node of the migration benchmark: link, job engine and migration driver, without balancer, deputies or /mfs. Reads JSON commands from stdin and replies with one JSON line each.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,13 +9,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { startJobEngine } from '../../src/agent/jobs/criu/engine.ts';
 import { Hosting } from '../../src/agent/jobs/job/hosting.ts';
 import type { ThisNode } from '../../src/agent/jobs/job/this-node.ts';
-import type { Attach, Attached } from '../../src/agent/jobs/job/types.ts';
-import type { MoveFigures } from '../../src/agent/jobs/moves/departure.ts';
-import { MigrationDriver } from '../../src/agent/jobs/moves/driver.ts';
+import type { Attach, AttachedStreams } from '../../src/agent/jobs/job/types.ts';
+import type { MigrationStats } from '../../src/agent/jobs/migration/outgoing-migration.ts';
+import { MigrationDriver } from '../../src/agent/jobs/migration/driver.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { startLink } from '../../src/cluster/link/tls-link.ts';
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
-import { firstLuggage, noWishes } from '../../src/cluster/messages/luggage.ts';
+import { initialJobMetadata, defaultJobOptions } from '../../src/cluster/messages/job-metadata.ts';
 
 /** Arguments: the number of this node, 1 or 2; the addresses of both nodes; a cgroup. */
 const [id = '1', first = '', second = '', cgroups = ''] = process.argv.slice(2);
@@ -41,13 +40,13 @@ const link = await startLink({
   log,
 });
 const engine = await startJobEngine({ log, rootOf: async () => '/', directory: `/run/jobs-${self}`, cgroups: `${cgroups}/node-${self}` });
-let moved: (figures: MoveFigures | undefined) => void = () => {};
+let moved: (figures: MigrationStats | undefined) => void = () => {};
 let precopy = true;
 const nowhere = { input: 0, inputEnded: false, output: 0, errors: 0 };
-const silent: Attached = {
+const silent: AttachedStreams = {
   over: Promise.resolve(),
   pause() {},
-  standing: () => nowhere,
+  pausedPositions: () => nowhere,
   unpause() {},
   delivered: async () => {},
   detach: async () => nowhere,
@@ -73,8 +72,8 @@ const driver = new MigrationDriver(node, hosting, {
 });
 setInterval(() => void driver.round(), 1000).unref();
 
-/** Whether this kernel tells which pages a program has written: without, there is no pre-copy. */
-const tracks = await run('criu', ['check', '--feature', 'mem_dirty_track']).then(
+/** Pre-copy needs the kernel's dirty page tracking. */
+const hasDirtyTracking = await run('criu', ['check', '--feature', 'mem_dirty_track']).then(
   () => true,
   () => false,
 );
@@ -103,15 +102,15 @@ async function progress(file: string): Promise<string> {
 
 type Order = { readonly what: string; readonly words: readonly string[] };
 
-/** The orders by name. Each returns its answer. */
-const orders: Readonly<Record<string, (...words: string[]) => Promise<object>>> = {
-  /** MiB, kind, MB/s: a job that may move. */
+/** Command handlers, each returning its reply. */
+const commands: Readonly<Record<string, (...words: string[]) => Promise<object>>> = {
+  /** Starts a migratable job. Arguments: MiB, kind, MB/s. */
   async start(...words) {
     const file = `/tmp/progress-${self}`;
     rmSync(file, { force: true });
     const spec = specOf(['perl', '/tmp/job.pl', ...words, file]);
     const job = await engine.start(spec);
-    hosting.take(job, undefined, firstLuggage(noWishes));
+    hosting.take(job, undefined, initialJobMetadata(defaultJobOptions));
     const rate = await progress(file);
     const mine = jobs.get(spec.id);
     if (mine !== undefined) mine.memory = (await job.usage()).memory;
@@ -120,7 +119,7 @@ const orders: Readonly<Record<string, (...words: string[]) => Promise<object>>> 
   async move(withPrecopy = 'yes') {
     const [job = ''] = jobs.keys();
     precopy = withPrecopy === 'yes';
-    const done = new Promise<MoveFigures | undefined>((resolve) => {
+    const done = new Promise<MigrationStats | undefined>((resolve) => {
       moved = resolve;
     });
     const machine = { id: self, cpus: 1, speed: 1, wanted: 0, memory: { total: 2 ** 31, usable: 2 ** 30 } };
@@ -132,24 +131,24 @@ const orders: Readonly<Record<string, (...words: string[]) => Promise<object>>> 
     return figures;
   },
   async end(everywhere = 'yes') {
-    if (everywhere === 'yes') await (await askPeer('end')).hear('done');
+    if (everywhere === 'yes') await (await askPeer('end')).scanLogLine('done');
     for (const { job } of jobs.values()) {
       await job.signal('SIGKILL');
       await job.ended;
     }
     return {};
   },
-  /** MB: what plain TCP carries. */
+  /** Measures plain TCP throughput. */
   async link(megabytes) {
-    const { socket, hear } = await askPeer('link');
+    const { socket, scanLogLine } = await askPeer('link');
     const piece = Buffer.alloc(256 * 1024, 'x');
     const began = now();
     for (let left = Number(megabytes) * 1e6; left > 0; left -= piece.length) if (!socket.write(piece)) await once(socket, 'drain');
     socket.end();
-    await hear('done');
+    await scanLogLine('done');
     return { ms: now() - began };
   },
-  /** MiB, kind, MB/s or `part`: one size every way, with the link before and after it. `part`: as much of what the link carries as 10 MB/s are of Gigabit Ethernet. */
+  /** Measures one size with every method, and the link before and after. Arguments: MiB, kind, and MB/s or `part` (10 MB/s scaled from Gigabit Ethernet to this link). */
   async compare(size = '', kind = '', rate = '') {
     const megabytes = Math.min(256, Math.max(32, Number(size)));
     const before = megabytes / (await timed('link', megabytes));
@@ -157,7 +156,7 @@ const orders: Readonly<Record<string, (...words: string[]) => Promise<object>>> 
     const words = [size, kind, writes.toFixed(2)];
     const ways: Record<string, object | undefined> = {};
     for (const way of ['yes', 'no'] as const) {
-      if (way === 'yes' && !tracks) continue;
+      if (way === 'yes' && !hasDirtyTracking) continue;
       const begun = await asked('start', ...words);
       ways[way === 'yes' ? 'precopy' : 'plain'] = { ...begun, ...(await asked('move', way)) };
       await asked('end');
@@ -174,15 +173,15 @@ const orders: Readonly<Record<string, (...words: string[]) => Promise<object>>> 
     mkdirSync(peerImages);
     const job = spawn('setsid', ['perl', '/tmp/job.pl', ...words, file], { stdio: 'ignore', cwd: '/' });
     await progress(file);
-    const { socket, hear } = await askPeer('move');
+    const { socket, scanLogLine } = await askPeer('move');
     const began = now();
     await run('criu', ['dump', '-t', String(job.pid), '-D', peerImages, '--manage-cgroups=ignore', '--network-lock', 'skip', '-v1', '-o', 'dump.log']);
     const dumped = now() - began;
     const tar = spawn('tar', ['-c', '-C', peerImages, '.'], { stdio: ['ignore', 'pipe', 'inherit'] });
     tar.stdout.pipe(socket);
-    await hear('received');
+    await scanLogLine('received');
     const received = now() - began;
-    await hear('done');
+    await scanLogLine('done');
     const total = now() - began;
     rmSync(peerImages, { recursive: true, force: true });
     return { total, dumped, received };
@@ -190,7 +189,7 @@ const orders: Readonly<Record<string, (...words: string[]) => Promise<object>>> 
 };
 
 function asked(what: string, ...words: string[]): Promise<object> {
-  const order = orders[what];
+  const order = commands[what];
   if (order === undefined) throw new Error(`no order ${what}`);
   return order(...words);
 }
@@ -207,7 +206,7 @@ async function run(program: string, args: readonly string[]): Promise<void> {
   if (status !== 0) throw new Error(`${program} ${args[0]} ended with ${status}`);
 }
 
-async function askPeer(kind: string): Promise<{ readonly socket: Socket; hear(word: string): Promise<void> }> {
+async function askPeer(kind: string): Promise<{ readonly socket: Socket; scanLogLine(word: string): Promise<void> }> {
   const socket = connect({ host: peer, port: peerPort, allowHalfOpen: true, noDelay: true });
   await once(socket, 'connect');
   const lines = createInterface({ input: socket })[Symbol.asyncIterator]();
@@ -217,7 +216,7 @@ async function askPeer(kind: string): Promise<{ readonly socket: Socket; hear(wo
   };
   socket.write(kind);
   await hear('ready');
-  return { socket, hear };
+  return { socket, scanLogLine: hear };
 }
 
 async function servePeer(socket: Socket): Promise<void> {

@@ -15,7 +15,7 @@ const { values } = parseArgs({
   options: {
     sizes: { type: 'string', default: '4,64,256,512' }, // MiB
     kinds: { type: 'string', default: 'random,hex' },
-    dirty: { type: 'string', default: '10' }, // MB/s, or `part`: as much of the link as 10 MB/s are of Gigabit Ethernet
+    dirty: { type: 'string', default: '10' }, // MB/s, or `part`: 10 MB/s scaled from Gigabit Ethernet to this link
     rate: { type: 'string', default: '1gbit' }, // of the link between the namespaces, as tc(8) writes it
     image: { type: 'string', default: fileURLToPath(new URL('../../.farm/images/debian-13/current/root', import.meta.url)) },
     lab: { type: 'string' }, // directory of a farm with `farm lab up 2 --memory 1536`
@@ -49,7 +49,7 @@ try {
 }
 if (found.length > 0) {
   mkdirSync(results, { recursive: true });
-  const world = values.lab === undefined ? `namespaces, ${values.rate}` : 'lab';
-  writeFileSync(join(results, 'migration.json'), `${JSON.stringify({ world, processors: cpus().map(({ model }) => model), found }, undefined, 2)}\n`);
+  const environment = values.lab === undefined ? `namespaces, ${values.rate}` : 'lab';
+  writeFileSync(join(results, 'migration.json'), `${JSON.stringify({ environment, processors: cpus().map(({ model }) => model), found }, undefined, 2)}\n`);
   process.stdout.write(table(found));
 }

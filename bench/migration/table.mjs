@@ -1,8 +1,8 @@
-// Writes the measured moves as a Markdown table, and as a fixed time plus a time per MB: the line through the smallest and the largest size.
+// Formats migration times as a Markdown table, with a linear fit through the smallest and largest size.
 
 const head = ['MiB', 'memory', 'MB/s written', 'link MB/s', 'way', 'total s', 'stood still s', 'MB sent', 'rounds', 'MB/s', 'of the link'];
 
-/** `found` has the answers to the order `compare` of node.ts. */
+/** `found` holds the replies to the `compare` command of node.ts. */
 export function table(found) {
   const rows = found.flatMap((one) => {
     const link = (one.link[0] + one.link[1]) / 2;
@@ -29,7 +29,7 @@ export function table(found) {
   return `${lines.join('\n')}\n\n${fits(found).join('\n')}\n`;
 }
 
-/** Returns one line for each kind of memory and each way to move. */
+/** Returns one line per memory kind and migration method. */
 function fits(found) {
   return [...new Set(found.map(({ kind }) => kind))].flatMap((kind) => {
     const own = found.filter((one) => one.kind === kind);

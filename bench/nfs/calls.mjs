@@ -17,7 +17,7 @@ export const procedures = {
   pathconf: 20,
 };
 
-/** nfsstat3: a name that is not there is an answer, not an error. */
+/** nfsstat3; a missing name does not count as an error. */
 export const OK = 0;
 export const NOENT = 2;
 
@@ -74,7 +74,7 @@ export async function open({ host, port, from, privileged, onread }) {
   }
 }
 
-/** Asks one call after another, or many at once. `ask` gives the reply from its results on, or throws what RPC refused. */
+/** Opens a client for sequential or concurrent calls. `ask` returns the reply's results or throws the RPC error. */
 export async function openClient(where) {
   const socket = await open(where);
   const waiting = new Map();
@@ -137,7 +137,7 @@ export function attributes(reply, at) {
   return { kind: kinds[reply.readUInt32BE(at)], size: reply.readUInt32BE(at + 20) * 2 ** 32 + reply.readUInt32BE(at + 24) };
 }
 
-/** LOOKUP's result: handle, kind and size; undefined if the name is not there. */
+/** Decodes a LOOKUP result; undefined if the name does not exist. */
 export function lookedUp(reply) {
   if (reply.readUInt32BE(0) !== OK) return undefined;
   const length = reply.readUInt32BE(4);
@@ -148,7 +148,7 @@ export function lookedUp(reply) {
     : { handle, kind: undefined, size: 0 };
 }
 
-/** The objects at `paths` (from the exported directory), asked for level by level with many calls under way. */
+/** Resolves `paths` relative to the export, level by level with concurrent calls. */
 export async function resolvePaths(client, root, paths) {
   /** @type {Map<string, { handle: Buffer, kind: string | undefined, size: number }>} */
   const found = new Map([['/', { handle: root, kind: 'directory', size: 0 }]]);

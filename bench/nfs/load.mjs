@@ -8,7 +8,7 @@ import { args, mountPath, nfs, openClient, procedures, resolvePaths } from './ca
 import { callsOf, mixNames } from './mixes.mjs';
 import { newTally, openPipeline, percentile, script } from './pipeline.mjs';
 import { readRecording } from './recording.mjs';
-import { memory, processorSeconds } from './usage.mjs';
+import { memory, cpuSeconds } from './usage.mjs';
 
 const help = `node load.mjs [options]
   --server ADDRESS      default 127.0.0.1
@@ -95,12 +95,12 @@ async function run() {
   const pid = options.pid === undefined ? undefined : Number(options.pid);
   const tally = newTally();
   const own = process.cpuUsage();
-  const server = pid === undefined ? 0 : processorSeconds(pid);
+  const server = pid === undefined ? 0 : cpuSeconds(pid);
   const start = performance.now();
   await playAll(tally, boots === undefined ? forSeconds(Number(options.seconds)) : { until: () => false, calls: length * boots });
   const elapsed = (performance.now() - start) / 1000;
   const { user, system } = process.cpuUsage(own);
-  const used = pid === undefined ? 0 : processorSeconds(pid) - server;
+  const used = pid === undefined ? 0 : cpuSeconds(pid) - server;
   for (const { close } of pipelines) close();
   return {
     mix: options.mix,
@@ -113,7 +113,7 @@ async function run() {
     megabytesPerSecond: tally.bytes / elapsed / 1e6,
     p50: percentile(tally, 0.5),
     p99: percentile(tally, 0.99),
-    longest: tally.longest,
+    maxWait: tally.maxWait,
     failed: tally.failed,
     firstFailure: tally.firstFailure,
     absent: first.absent,
@@ -128,7 +128,7 @@ function print(result) {
     `${result.mix} ${result.connections}x${result.depth}, ${result.clients} clients, ${rounded(result.operations)} operations in ${rounded(result.seconds, 2)} s`,
   );
   console.log(
-    `  ${rounded(result.operationsPerSecond)} op/s, ${rounded(result.megabytesPerSecond)} MB/s, p50 ${result.p50} us, p99 ${result.p99} us, longest ${result.longest} us`,
+    `  ${rounded(result.operationsPerSecond)} op/s, ${rounded(result.megabytesPerSecond)} MB/s, p50 ${result.p50} us, p99 ${result.p99} us, longest ${result.maxWait} us`,
   );
   console.log(
     `  failed: ${result.failed}${result.firstFailure === undefined ? '' : ` (${result.firstFailure})`}; paths of the recording that are not there: ${result.absent}`,

@@ -19,7 +19,7 @@ const pure = {
 export const mixNames = ['boot', ...Object.keys(pure), 'read:BYTES', 'stream:BYTES'];
 
 /** Park and Miller's random number generator: small, and the same on every machine. */
-function dice(seed) {
+function seededRandom(seed) {
   let state = seed;
   return (sides) => {
     state = (state * 48_271) % 0x7fff_ffff;
@@ -60,7 +60,7 @@ export function callsOf(mix, operations, objects, { plus, client, fromStart }) {
   if (kind === 'stream') return streamed(files, bytes, client);
   const shares = kind === 'read' ? { read: 100 } : pure[kind];
   if (shares === undefined) throw new Error(`there is no mix ${mix}; there are ${mixNames.join(', ')}`);
-  const roll = dice(client + 1);
+  const roll = seededRandom(client + 1);
   const lookups = operations.filter(({ operation, path }) => operation === 'lookup' && objects.has(path));
   const directories = [...objects.values()].filter((object) => object.kind === 'directory');
   const links = [...objects.values()].filter((object) => object.kind === 'symlink');

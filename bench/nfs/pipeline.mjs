@@ -15,20 +15,20 @@ const microseconds = 200_000;
 /** Makes the counters that all connections of a run share. */
 export function newTally() {
   const latencies = new Uint32Array(microseconds + 1);
-  return { operations: 0, bytes: 0, failed: 0, firstFailure: /** @type {string | undefined} */ (undefined), latencies, longest: 0 };
+  return { operations: 0, bytes: 0, failed: 0, firstFailure: /** @type {string | undefined} */ (undefined), latencies, maxWait: 0 };
 }
 
 /** Returns the latency in microseconds that a share of the operations stayed within. */
-export function percentile({ latencies, operations, longest }, share) {
+export function percentile({ latencies, operations, maxWait }, share) {
   let left = Math.ceil(operations * share);
   for (let time = 0; time < latencies.length; time += 1) {
     left -= latencies[time] ?? 0;
-    if (left <= 0) return time < microseconds ? time : longest;
+    if (left <= 0) return time < microseconds ? time : maxWait;
   }
-  return longest;
+  return maxWait;
 }
 
-/** Makes the calls of a connection into one run of bytes, which is sent again from its start when it has been sent. */
+/** Concatenates a connection's calls into one buffer, which is sent in a loop. */
 export function script(calls) {
   const starts = new Uint32Array(calls.length + 1);
   let at = 0;
@@ -40,10 +40,7 @@ export function script(calls) {
   return { bytes: Buffer.concat(calls), starts, count: calls.length };
 }
 
-/**
- * Opens a connection and gives `play({ tally, until, calls })`, which settles when `calls` calls are answered, or those are that were sent before
- * `until()` turned true.
- */
+/** Opens a connection and returns `play({ tally, until, calls })`, which resolves after `calls` replies, or once `until()` is true and pending calls have finished. */
 export async function openPipeline(where, { bytes, starts, count }, depth) {
   if (depth > count) throw new Error(`${count} calls are too few for ${depth} at once`);
   const sentAt = new Float64Array(count);
@@ -87,14 +84,14 @@ export async function openPipeline(where, { bytes, starts, count }, depth) {
     const latency = (now - Number(sentAt[xid % count])) * 1000;
     const slot = Math.min(Math.round(latency), microseconds);
     tally.latencies[slot] = Number(tally.latencies[slot]) + 1;
-    if (latency > tally.longest) tally.longest = Math.round(latency);
+    if (latency > tally.maxWait) tally.maxWait = Math.round(latency);
     tally.operations += 1;
     if (!refused && (status === OK || status === NOENT)) return;
     tally.failed += 1;
     tally.firstFailure ??= refused ? 'refused by RPC' : `status ${status}`;
   }
 
-  /** Begins a record whose mark and head stand in `source` at `from`; gives how long they are. */
+  /** Starts a record whose mark and header are in `source` at `from`; returns their length. */
   function begin(now, source, from) {
     const mark = source.readUInt32BE(from);
     const bodyBytes = mark & 0x7fff_ffff;
@@ -106,7 +103,7 @@ export async function openPipeline(where, { bytes, starts, count }, depth) {
     return markBytes + headLength;
   }
 
-  /** Takes one byte of a head that came in two pieces, or of the mark of a further fragment. */
+  /** Consumes one byte of a split header or of the next fragment's mark. */
   function collect(now, byte) {
     head[headHas] = byte;
     headHas += 1;

@@ -43,7 +43,7 @@ if (options.smoke) Object.assign(options, { loads: 'boot@1x1,getattr@4x4,read:32
 
 const clientsMax = 64;
 /** Seconds that a load may take beyond its own time: to mount, and to play whole boots. */
-const patience = options.smoke ? 30 : 120;
+const graceSeconds = options.smoke ? 30 : 120;
 const load = fileURLToPath(new URL('load.mjs', import.meta.url));
 
 if (options.help) {
@@ -88,10 +88,10 @@ async function measure(server, wanted) {
   const args = [load, '--server', address, '--port', server.port, '--path', server.path, '--connections', connections, '--depth', depth];
   args.push(...(server.mountPort === undefined ? [] : ['--mount-port', server.mountPort]), '--clients', clients.join(','), '--privileged');
   args.push(...(mix === 'boots' ? ['--mix', 'boot', '--boots', '1'] : ['--mix', mix, '--seconds', options.seconds]), '--pid', server.pid, '--json');
-  const limit = patience + Number(options.seconds);
+  const limit = graceSeconds + Number(options.seconds);
   const { stdout } = await promisify(execFile)(process.execPath, args.map(String), { timeout: limit * 1000 }).catch((error) => {
     if (error.killed) throw new Error(`${server.name} has not answered all calls of ${wanted} in ${limit} s`);
-    // Status 1 comes with a result that tells of failed calls.
+    // Status 1 still prints a result, which reports the failed calls.
     if (error.stdout) return error;
     throw new Error(`${server.name}, ${wanted}: ${error.stderr || error.message}`);
   });

@@ -44,7 +44,7 @@ async function start(log, program, args, ready) {
   return { pid: child.pid, close: () => end(child) };
 }
 
-/** Ends a program; it gets ten seconds to do so in order. */
+/** Stops a program, allowing ten seconds for a clean exit. */
 function end(child) {
   return new Promise((settle) => {
     if (child.exitCode !== null || child.signalCode !== null) {

@@ -1,7 +1,7 @@
 // Makes an image for --smoke of the NFS benchmarks: the files that a recorded boot reads, cut short, so that nobody has to build a real one.
 import { makeImage } from '../../test/support/made-image.ts';
 
-/** Bytes that files have at most, but for the one that is read as a stream. */
+/** Applies to all files except the streamed one. */
 const bytesMax = 65_536;
 const streamed = { path: '/usr/lib/x86_64-linux-gnu/libc.so.6', bytes: 2 * 2 ** 20 };
 

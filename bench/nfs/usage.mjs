@@ -1,11 +1,11 @@
-// Counts the processor time and the memory of a process and its descendants, from proc(5).
+// Reads CPU time and memory of a process tree from proc(5).
 import { readdirSync, readFileSync } from 'node:fs';
 
 /** USER_HZ, which Linux fixes for programs. */
 const ticksPerSecond = 100;
 
 /** Lists a process and its descendants. */
-function family(pid) {
+function processTree(pid) {
   const parents = new Map();
   for (const name of readdirSync('/proc')) {
     if (!/^\d+$/.test(name)) continue;
@@ -27,10 +27,10 @@ function statOf(pid) {
   }
 }
 
-/** Returns the seconds of processor time, user and system. The time of ended processes is not counted. */
-export function processorSeconds(pid) {
+/** Returns user plus system CPU seconds, excluding exited processes. */
+export function cpuSeconds(pid) {
   let ticks = 0;
-  for (const one of family(pid)) {
+  for (const one of processTree(pid)) {
     const fields = statOf(one) ?? [];
     for (const index of [11, 12]) ticks += Number(fields[index] ?? 0);
   }
@@ -41,7 +41,7 @@ export function processorSeconds(pid) {
 export function memory(pid) {
   let resident = 0;
   let proportional = 0;
-  for (const one of family(pid)) {
+  for (const one of processTree(pid)) {
     try {
       const text = readFileSync(`/proc/${one}/smaps_rollup`, 'latin1');
       resident += Number(/^Rss:\s+(\d+)/m.exec(text)?.[1] ?? 0) * 1024;

@@ -1,6 +1,6 @@
 // Times commands on the first of three emulated nodes, and a stand-in for the pointer on the third.
 import { setInFarm } from '../../test/support/native-queue.ts';
-import { together } from '../../test/support/saved-nodes.ts';
+import { ciNodeOptions } from '../../test/support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../../test/support/three-nodes.ts';
 
 const files = {
@@ -21,7 +21,7 @@ while ($last < $end) {
   $last = $now;
 }
 printf "%d\n", $longest;`,
-  /** Computes, and has a socket that keeps it from moving. */
+  /** CPU-bound, with a socket that blocks migration. */
   '/usr/local/bin/stuck': /* perl */ `#!/usr/bin/perl
 socket(my $socket, 2, 2, 0) or die $!;
 bind($socket, pack("SnN x8", 2, 0, 0)) or die $!;
@@ -31,9 +31,9 @@ bind($socket, pack("SnN x8", 2, 0, 0)) or die $!;
 const tools = ['mosctl status', 'mosctl nostay', 'why $JOB', 'migrate $JOB home', 'mps'];
 const others = ['ps a', 'mosrun true', 'mosrun -b true', 'runon n2 true'];
 
-/** `seconds`: the length of each look at the pointer; 0 for none. */
+/** `seconds` is the duration of each pointer measurement; 0 skips it. */
 export async function bench({ rounds, seconds }: { readonly rounds: number; readonly seconds: number }): Promise<void> {
-  const three = await startThreeNodes('node-bench', { files: () => files, ...together });
+  const three = await startThreeNodes('node-bench', { files: () => files, ...ciNodeOptions });
   try {
     await commands(three, rounds);
     if (seconds > 0) await pointer(three, seconds);

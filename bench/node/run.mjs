@@ -1,5 +1,6 @@
-// npm run bench:node: what somebody at an emulated node waits for: the tools, the start of a job, and the pointer while guests compute. Needs root.
-// --smoke: one round of the commands. --batch-boot: in place of these, what `batch: slurm` adds to a boot.
+// npm run bench:node: measures latency on an emulated node: tools, job start, and the pointer while guests run. Needs root.
+// --smoke: one round of the commands.
+// --batch-boot: measures the boot overhead of `batch: slurm` instead.
 import { bootPackages, ready } from '../../scripts/ready.mjs';
 import { isSmoke, within } from '../smoke.mjs';
 

@@ -1,4 +1,4 @@
-// Measures the page: the time to its first picture, its frames while a job is dragged, and the processor time of the server with and without it.
+// Measures the web UI: time to first paint, frame times while dragging a job, and server CPU overhead.
 import { readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Page } from 'playwright-core';
@@ -28,7 +28,7 @@ export async function bench({ nodes, loads, seconds }: Size): Promise<void> {
   const room = await simulateRoom({ nodes, jobsEach });
   try {
     const server = room.server.child.pid ?? 0;
-    await delay(seconds * 250); // Node.js compiles
+    await delay(seconds * 250); // JIT warm-up
     const browser = await openBrowser(room.directory);
     try {
       const page = await browser.open(browser.link, { viewport: { width: 1920, height: 1080 } });
@@ -41,10 +41,10 @@ export async function bench({ nodes, loads, seconds }: Size): Promise<void> {
       let [alone, watched] = [0, 0];
       for (let turn = 0; turn < turns; turn++) {
         await page.goto('about:blank');
-        alone += (await processorPercent(server, seconds / turns)) / turns;
+        alone += (await cpuPercent(server, seconds / turns)) / turns;
         await page.goto(browser.origin);
         await page.locator('[data-job]').first().waitFor();
-        watched += (await processorPercent(server, seconds / turns)) / turns;
+        watched += (await cpuPercent(server, seconds / turns)) / turns;
       }
       const gaps = await dragFrames(page, seconds / 6);
       if (browser.faults.length > 0) throw new Error(`the page has failed: ${browser.faults.join('; ')}`);
@@ -87,8 +87,8 @@ async function dragFrames(page: Page, seconds: number): Promise<readonly number[
   return frames.slice(1).map((at, index) => at - (frames[index] ?? 0));
 }
 
-/** Returns the percent of one processor that a process takes in the next seconds: proc_pid_stat(5) counts in hundredths of a second. */
-async function processorPercent(pid: number, seconds: number): Promise<number> {
+/** Returns a process's CPU percentage over the next `seconds`. proc_pid_stat(5) counts hundredths of a second. */
+async function cpuPercent(pid: number, seconds: number): Promise<number> {
   const ticks = (): number => {
     const [user = 0, system = 0] = readFileSync(`/proc/${pid}/stat`, 'utf8').replace(/.*\) /, '').split(' ').slice(11, 13).map(Number);
     return user + system;

@@ -12,10 +12,10 @@ const farm = fileURLToPath(new URL('../../bin/farm', import.meta.url));
 const yaml = fileURLToPath(import.meta.resolve('yaml'));
 const rounds = Number(process.argv.find((word) => /^\d+$/.test(word)) ?? (isSmoke ? 1 : 5));
 /** Seconds that a command may take. */
-const patience = 120;
+const commandTimeoutSeconds = 120;
 const sizes = isSmoke ? [10] : [10, 1000, 10_000];
 
-/** Returns the processor time of this process's ended children in milliseconds (proc_pid_stat(5), fields 16 and 17, in ticks of 10 ms). */
+/** Returns the CPU time of exited children in ms (proc_pid_stat(5) fields 16 and 17, 10 ms ticks). */
 function childMilliseconds() {
   const fields = readFileSync('/proc/self/stat', 'latin1')
     .replace(/^.*\) /s, '')
@@ -29,9 +29,9 @@ function cost(words, before = () => {}) {
     const cpu = childMilliseconds();
     const start = performance.now();
     try {
-      execFileSync(process.execPath, words, { stdio: ['ignore', 'ignore', 'inherit'], timeout: patience * 1000 });
+      execFileSync(process.execPath, words, { stdio: ['ignore', 'ignore', 'inherit'], timeout: commandTimeoutSeconds * 1000 });
     } catch (error) {
-      throw /** @type {NodeJS.ErrnoException} */ (error).code === 'ETIMEDOUT' ? new Error(`node ${words.join(' ')} has not ended in ${patience} s`) : error;
+      throw /** @type {NodeJS.ErrnoException} */ (error).code === 'ETIMEDOUT' ? new Error(`node ${words.join(' ')} has not ended in ${commandTimeoutSeconds} s`) : error;
     }
     return { wall: performance.now() - start, cpu: childMilliseconds() - cpu };
   });

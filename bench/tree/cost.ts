@@ -1,4 +1,4 @@
-// Measures processor time, memory and the longest turn of the event loop, by the counters of proc(5).
+// Measures CPU time, memory and the longest event loop turn, using proc(5).
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -6,10 +6,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { systemCode } from '../../src/base/errors.ts';
 
 export interface Cost {
-  /** Processor time of all threads. */
+  /** CPU time of all threads. */
   readonly seconds: number;
   readonly megabytes: number;
-  /** The longest turn in milliseconds: processor time of the loop's thread, and time of the clock, which other programs lengthen. */
+  /** Longest turn in ms, as thread CPU time and as wall time (which other programs inflate). */
   readonly turn?: { readonly processor: number; readonly clock: number };
 }
 
@@ -39,19 +39,19 @@ export async function costOf(work: () => Promise<unknown>): Promise<Required<Cos
 /** Returns the cost of a Node.js program with all that it starts. It must be the first child of this process. */
 export async function costOfProgram(...args: readonly string[]): Promise<Cost> {
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'] });
-  const complaints = child.stderr.toArray();
+  const errors = child.stderr.toArray();
   let megabytes = 0;
   const watch = setInterval(() => {
     megabytes = Math.max(megabytes, peakOf(String(child.pid)));
   }, 20);
   const [status] = await once(child, 'close');
   clearInterval(watch);
-  if (status !== 0) throw new Error(`${args.join(' ')} ended with ${status}: ${(await complaints).join('')}`);
+  if (status !== 0) throw new Error(`${args.join(' ')} ended with ${status}: ${(await errors).join('')}`);
   const [user, system] = readFileSync('/proc/self/stat', 'latin1').split(' ').slice(15);
   return { seconds: (Number(user) + Number(system)) / 100, megabytes };
 }
 
-/** Returns the most megabytes that a process and its present children have had; 0 if it has ended. */
+/** Returns the peak MB of a process and its current children; 0 if it has exited. */
 function peakOf(pid: string): number {
   try {
     const own = Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1] ?? 0) / 1024;

@@ -4,7 +4,7 @@ import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ipv4 } from '../../src/base/addresses.ts';
-import { inTurns, type Steps } from '../../src/base/steps.ts';
+import { runCooperatively, type Steps } from '../../src/base/steps.ts';
 import { privateDirectory } from '../../src/farm/config/directory.ts';
 import { Images } from '../../src/farm/images/images.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
@@ -21,7 +21,7 @@ const [phase = '', directory = '', count = '', wide = '', command = ''] = proces
 const files = Number(count);
 const inDirectory = Number(wide);
 /** Entries that one READDIRPLUS returns. */
-const inCall = 1000;
+const entriesPerCall = 1000;
 
 const farm = join(directory, 'farm');
 const journal = join(privateDirectory(farm, 'n1'), 'journal');
@@ -32,14 +32,14 @@ const client: TagClient = { address: ipv4('10.11.0.11'), host: 'n1', fqdn: 'n1.l
 async function open(version = versions.first) {
   const base = new Images(farm, []).base(`debian-13/${version}`);
   if (base === undefined) throw new Error(`${farm} has no image ${version}`);
-  const store = await inTurns(PrivateStore.opening(privateDirectory(farm, 'n1'), base, client));
+  const store = await runCooperatively(PrivateStore.opening(privateDirectory(farm, 'n1'), base, client));
   await store.catchUp();
   const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => Date.now() }, disk: testDisk() });
   return { store, tree, top: tree.lookup(tree.root, 'var') };
 }
 
 /** Makes the files that the other phases use: half of them have a byte. */
-function* making(tree: LayeredTree, top: ObjectId): Steps {
+function* createFiles(tree: LayeredTree, top: ObjectId): Steps {
   let parent = top;
   for (let file = 0; file < files; file++) {
     if (file % inDirectory === 0) parent = tree.create(top, `directory-${file / inDirectory}`, { kind: 'directory' }, {});
@@ -54,7 +54,7 @@ function* listing(tree: LayeredTree, top: ObjectId): Steps {
   let bytes = 0;
   for (const { id } of tree.entries(top, 0)) {
     for (let cookie = 0, left = 0; left === 0; yield) {
-      left = inCall;
+      left = entriesPerCall;
       for (const entry of tree.entries(id, cookie)) {
         bytes += tree.attributes(entry.id).size;
         cookie = entry.cookie;
@@ -65,7 +65,7 @@ function* listing(tree: LayeredTree, top: ObjectId): Steps {
   if (bytes !== Math.ceil(files / 2)) throw new Error(`${files} files have ${bytes} bytes`);
 }
 
-/** Changes one directory until the journal is so long that its rewriting begins. */
+/** Modifies one directory until journal compaction starts. */
 function lengthen(tree: LayeredTree): void {
   for (let mode = 0; !existsSync(`${journal}.new`); mode++) tree.change(tree.root, { mode: 0o700 + (mode % 8) });
 }
@@ -77,12 +77,12 @@ const phases: Readonly<Record<string, () => Promise<Cost>>> = {
     const node = `n1: { id: 1, mac: "52:54:00:00:00:01", ip: ${client.address} }`;
     makeSmallFarm(farm, ['name: bench', 'networks: { main: { interface: lo, address: 10.11.0.1/24 } }', `nodes: { ${node} }`]);
     const { store, tree, top } = await open();
-    return costOf(() => inTurns(making(tree, top)).then(() => store.close()));
+    return costOf(() => runCooperatively(createFiles(tree, top)).then(() => store.close()));
   },
   open: () => costOf(open),
   readdir: async () => {
     const { tree, top } = await open();
-    return costOf(() => inTurns(listing(tree, top)));
+    return costOf(() => runCooperatively(listing(tree, top)));
   },
   list: () => costOfProgram(command, '-C', farm, 'private', 'list'),
   diff: () => costOfProgram(command, '-C', farm, 'private', 'diff', 'n1'),
@@ -108,13 +108,13 @@ const phases: Readonly<Record<string, () => Promise<Cost>>> = {
         if (await Promise.race([backup, delay(20)])) break;
       }
       await backup;
-      store.unused.letGo();
+      store.unused.release();
       await store.stable();
     });
     return { ...(await backup), turn };
   },
   rebase: () => costOf(() => open(versions.next)),
-  locks: () => costOf(() => inTurns(locking(files))),
+  locks: () => costOf(() => runCooperatively(locking(files))),
 };
 
 console.log(JSON.stringify(await phases[phase]?.()));

@@ -33,7 +33,7 @@ const titles = {
 };
 const phases = Object.entries(titles).filter(([phase]) => phase === 'write' || (options.only?.split(',').includes(phase) ?? true));
 /** Milliseconds that one phase may take. */
-const patience = 600_000;
+const phaseTimeoutMs = 600_000;
 
 if (!options.smoke) ready(['restic']); // `npm test` has done that
 const program = await bundle('tree/phase');
@@ -44,7 +44,7 @@ for (const size of sizes) {
     const run = (/** @type {string} */ phase) =>
       execFileSync(process.execPath, [program, phase, directory, size, options.wide, join(top, 'bin', 'farm')], {
         encoding: 'utf8',
-        timeout: patience,
+        timeout: phaseTimeoutMs,
         stdio: ['ignore', 'pipe', 'inherit'],
       });
     for (const [phase, title] of phases) {

@@ -1,4 +1,4 @@
-// Runs the jobs with each system in turn while people come and go, and prints how much of the nodes' processor time was useful.
+// Runs the jobs on each system while console users come and go, and prints the useful share of CPU time.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -35,7 +35,7 @@ async function measure(side: Side, { jobs, seconds }: Work): Promise<readonly st
   return [...[took, await people, all, vain, all - useful - vain].map((each) => each.toFixed(0)), `${((100 * useful) / all).toFixed(1)} %`];
 }
 
-/** Plays the people until `signal` aborts, and returns how many have come. */
+/** Simulates console users until `signal` aborts, and returns the number of visits. */
 async function visit(side: Side, signal: AbortSignal): Promise<number> {
   const isOverAfter = (seconds: number): Promise<boolean> => delay(1000 * seconds, false, { signal }).catch(() => true);
   for (let count = 0; ; count++) {

@@ -1,4 +1,4 @@
-// The side of Debian's HTCondor: three nodes that evict a job when somebody sits down, and a fourth as the server, whose processor time is not counted.
+// Debian's HTCondor: three nodes that evict jobs when a user arrives, and a server whose CPU time is not counted.
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -8,7 +8,7 @@ import type { Side } from './side.ts';
 
 const server = 4;
 
-/** The nodes are in a network namespace with nothing else, so nobody has to prove anything. HTCondor's desktop policy evicts after ten minutes; here at once. */
+/** The namespace is isolated, so authentication is off. Eviction is immediate; HTCondor's desktop policy waits ten minutes. */
 const settings = (node: number, isSeated = false): string => `RELEASE_DIR = /usr
 LIBEXEC = /usr/libexec/condor
 LOCAL_DIR = /run/condor

@@ -1,18 +1,18 @@
-// The work that each system gets, and what the benchmark asks of a system.
+// The workload, and the interface that each compared system implements.
 
 export interface Work {
   readonly jobs: number;
-  /** Processor time of each job. */
+  /** CPU time per job. */
   readonly seconds: number;
 }
 
-/** Seconds for which a person stays, and from one arrival to the next. People come to the second and the third node in turn. */
+/** Visit length and interval in seconds. Visits alternate between nodes 2 and 3. */
 export const visits = { stay: 10, every: 30 } as const;
 
-/** Steps of a job in a second of processor time. */
+/** Job steps per CPU second. */
 export const stepsASecond = 4;
 
-/** A program that knows nothing of checkpoints. It appends a line to the file that it is given for each step, so steps that are made again show. */
+/** A program unaware of checkpoints. It appends a line per step, which reveals repeated work. */
 export const program: string = /* perl */ String.raw`my ($steps, $name) = @ARGV;
 my @memory = (1) x 100_000;
 open(my $log, ">>", $name) or die "$name: $!";
@@ -33,9 +33,9 @@ export interface Side {
   readonly directory: string;
   /** Runs all jobs, each with `steps` steps, and settles when they have ended. */
   run(jobs: number, steps: number): Promise<void>;
-  /** Lets somebody sit down at a node, or leave it. */
+  /** Simulates a user arriving at or leaving a node. */
   seat(node: 2 | 3, isThere: boolean): Promise<unknown>;
-  /** Returns the processor time of all processes on the three nodes, in milliseconds. */
+  /** Returns the total CPU time of the three nodes in ms. */
   cpuTime(): number;
   end(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-// The sides of farm, where programs spread by themselves, and of Slurm, which requeues the jobs of a node at which somebody logs in.
+// Drivers for farm (automatic migration) and Slurm (requeue when a user logs in).
 import { setTimeout as delay } from 'node:timers/promises';
 import { ownHardware } from '../../src/agent/machine/hardware.ts';
 import { makeFarm } from '../../test/support/farm-under-test.ts';

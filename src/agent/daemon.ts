@@ -2,49 +2,49 @@
 import { rmSync } from 'node:fs';
 import manifest from '../../package.json' with { type: 'json' };
 import type { Ipv4 } from '../base/addresses.ts';
-import { FarmError, sentence } from '../base/errors.ts';
+import { FarmError, errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { Service } from '../base/service.ts';
 import { expandMap } from '../cluster/map/nodes.ts';
 import type { AgentReport, Stage } from '../cluster/messages/server/report.ts';
 import { startHpc } from './hpc/server.ts';
 import { hpcSource } from './hpc-source.ts';
-import { giveWay } from './jobs/giving-way.ts';
-import { notReady, tellNoJobs } from './jobs/home/no-jobs.ts';
+import { startGuestEviction } from './jobs/guest-eviction.ts';
+import { notReadyError, writeNoJobsReason } from './jobs/home/no-jobs.ts';
 import { linkSpeed } from './machine/link-speed.ts';
-import { loggedIn } from './machine/people.ts';
-import { takePrecedence } from './machine/precedence.ts';
+import { loggedInUids } from './machine/logged-in-users.ts';
+import { raiseAgentPriority } from './machine/cpu-priority.ts';
 import { hardware, openSampler } from './machine/sample.ts';
 import { followSpeed } from './machine/speed.ts';
 import { isStopping, isUp, type SystemState, watchSystem } from './machine/system.ts';
 import type { MapFile } from './membership/cluster-files.ts';
 import { type RunningDiscovery, startDiscovery } from './membership/discovery.ts';
-import { type FollowedMap, followKey, followMap } from './membership/followed.ts';
+import { type MapWatcher, watchKeyFile, watchMapFile } from './membership/file-watchers.ts';
 import { chooseMap, tablePath } from './membership/map-source.ts';
 import { type Membership, startMembership } from './membership/member.ts';
-import { identify, type Self } from './membership/own-node.ts';
+import { identifySelf, type Self } from './membership/own-node.ts';
 import { ownFacts } from './own-facts.ts';
 import { type Peers, startPeers } from './peers.ts';
 import { reportComposer } from './reports/own-report.ts';
 import { Reporter } from './reports/report.ts';
-import { orderTaker } from './reports/run-orders.ts';
-import { openState } from './settings/kept-state.ts';
+import { createCommandRunner } from './reports/run-commands.ts';
+import { openState } from './settings/persistent-state.ts';
 import { readNodeConfig } from './settings/openmosix-config.ts';
 import { sessionInstructions } from './settings/session-instructions.ts';
 import type { Settings } from './settings/settings.ts';
 import { type Status, serveStatus, statusMembers } from './status.ts';
-import { openDesk } from './tools/desk.ts';
-import { hpcPlace } from './tools/hpc.ts';
+import { startToolServer } from './tools/tool-server.ts';
+import { hpcMountPoint } from './tools/hpc.ts';
 
-/** Version of the agent, for people to read. What works together is decided by protocol and format numbers, never by this. */
+/** For display only. Compatibility depends on protocol and format numbers. */
 export const agentVersion = manifest.version;
 
-/** Time limit for each part of the goodbye, in milliseconds: all of it has to fit into one second. */
-const farewellTimeout = 700;
+/** The leave announcements must fit into one second. */
+const shutdownStepTimeoutMs = 700;
 
 /** What the agent reads from disk before it starts any service. */
 interface AgentFiles {
-  readonly key: Awaited<ReturnType<typeof followKey>>;
+  readonly key: Awaited<ReturnType<typeof watchKeyFile>>;
   readonly config: ReturnType<typeof readNodeConfig>;
   readonly state: Awaited<ReturnType<typeof openState>>;
 }
@@ -64,7 +64,7 @@ export class Agent {
   private readonly config: AgentFiles['config'];
   private readonly state: AgentFiles['state'];
   private readonly sampler = openSampler(now());
-  private readonly userPriority: ReturnType<typeof giveWay>;
+  private readonly userPriority: ReturnType<typeof startGuestEviction>;
   private readonly metrics: ReturnType<typeof ownFacts>;
   private readonly composeReport = reportComposer(now);
 
@@ -75,7 +75,7 @@ export class Agent {
 
   // Services, in the order in which they start. A node outside any cluster has no membership, reporter or peers.
   private discovery: RunningDiscovery | undefined;
-  private map: FollowedMap | undefined;
+  private map: MapWatcher | undefined;
   private membership: Membership | undefined;
   private statusServer: Awaited<ReturnType<typeof serveStatus>> | undefined;
   private reporter: Reporter | undefined;
@@ -85,9 +85,9 @@ export class Agent {
   private hpc: Service | undefined;
   private reloadTimer: NodeJS.Timeout | undefined;
 
-  /** Starts the agent. Throws the `FarmError`s of its files, of `identify` and of its sockets. */
+  /** Starts the agent. Throws the `FarmError`s of its files, of `identifySelf` and of its sockets. */
   static async start(settings: Settings, log: Log): Promise<Agent> {
-    const key = await followKey(settings.keyPath, log);
+    const key = await watchKeyFile(settings.keyPath, log);
     const config = readNodeConfig(settings.config);
     const mapFile = await chooseMap(settings, log);
     const state = await openState(settings.stateDirectory, config.configured, log);
@@ -103,17 +103,17 @@ export class Agent {
     this.config = config;
     this.state = state;
     const guests = (): number => this.peers?.migration?.guests() ?? 0;
-    this.userPriority = giveWay({ rule: config.peopleFirst, flags: () => state.get().flags, guests, tell: () => this.membership?.tell(), now, log });
+    this.userPriority = startGuestEviction({ rule: config.peopleFirst, flags: () => state.get().flags, guests, tell: () => this.membership?.tell(), now, log });
     this.metrics = ownFacts({ state, flags: this.userPriority.flags, sampler: this.sampler, guests, version: agentVersion, now });
   }
 
   /** If the machine is shutting down, migrates its guests away and kills the remaining jobs that hold locks. */
-  async saveGuests(): Promise<void> {
+  async evacuateGuests(): Promise<void> {
     const migration = this.peers?.migration;
     if (migration?.hasJobs() !== true || !(await isStopping())) return;
     migration.reconsiderGuests();
-    if (migration.guests() + migration.movableGuests() > 0) await this.userPriority.clear(migration.movableGuests);
-    await migration.endLockers();
+    if (migration.guests() + migration.movableGuests() > 0) await this.userPriority.evacuate(migration.movableGuests);
+    await migration.killLockHolders();
   }
 
   /** Leaves the cluster, saves the state of job streams for the next agent, and stops within a few seconds. */
@@ -125,7 +125,7 @@ export class Agent {
     this.stopMeasuringSpeed?.();
     this.map?.close();
     this.stage = 'leaving';
-    await Promise.all([this.membership?.stop(), this.discovery?.stop(), this.reporter?.farewell(farewellTimeout), this.state.settled(farewellTimeout)]);
+    await Promise.all([this.membership?.stop(), this.discovery?.stop(), this.reporter?.sendFinal(shutdownStepTimeoutMs), this.state.settled(shutdownStepTimeoutMs)]);
     await this.peersStarted;
     await this.peers?.close();
     await this.hpc?.close();
@@ -138,7 +138,7 @@ export class Agent {
     const { settings, config, state, log } = this;
     if (mapFile === undefined) this.discovery = await this.discoverNodes();
     const file = mapFile ?? discoveredMap(this.discovery);
-    const self = this.discovery ?? (file.entries.length === 0 ? undefined : identify(file.map, settings, file.path, config.id));
+    const self = this.discovery ?? (file.entries.length === 0 ? undefined : identifySelf(file.map, settings, file.path, config.id));
     const map = this.watchMap(file, self);
     this.map = map;
     try {
@@ -154,11 +154,11 @@ export class Agent {
       this.reporter = this.startReporting(self);
     } else {
       log('info', 'agent.apart', { name: settings.name, file: map.file.path });
-      tellNoJobs(new FarmError('agent.apart', 'this node is in no cluster', 'give it a map: setpe -w -f /etc/openmosix.map'));
+      writeNoJobsReason(new FarmError('agent.apart', 'this node is in no cluster', 'give it a map: setpe -w -f /etc/openmosix.map'));
     }
     watchSystem((system) => this.handleSystemState(system), this.stopping.signal);
     // The remaining steps take seconds while a slow machine boots, so report to the server first.
-    await this.reporter?.begun;
+    await this.reporter?.firstReport;
     this.stopMeasuringSpeed = followSpeed({ state, log });
     if (self !== undefined && this.membership !== undefined) this.peersStarted = this.connectPeers(self, this.membership, map);
     this.hpc = await this.serveHpc(map);
@@ -175,7 +175,7 @@ export class Agent {
       id: config.id ?? state.get().discoveredId,
       keys: () => key.keys,
       alive: (id) => this.membership?.table.liveAt.has(id) === true,
-      onChange: () => this.map?.take(discoveredMap(this.discovery)),
+      onChange: () => this.map?.setMap(discoveredMap(this.discovery)),
       onRenumber: (id) => {
         state.set({ discoveredId: id });
         this.fail(new FarmError('agent.restart', `another machine has our id, and had it first: this one becomes node ${id}`));
@@ -185,9 +185,9 @@ export class Agent {
     });
   }
 
-  private watchMap(file: MapFile, self: Self | undefined): FollowedMap {
+  private watchMap(file: MapFile, self: Self | undefined): MapWatcher {
     const { settings, config, fail, log } = this;
-    return followMap({
+    return watchMapFile({
       settings,
       file,
       self,
@@ -202,7 +202,7 @@ export class Agent {
     });
   }
 
-  private joinCluster(self: Self, map: FollowedMap): Promise<Membership> {
+  private joinCluster(self: Self, map: MapWatcher): Promise<Membership> {
     const { settings, state, key, log } = this;
     return startMembership({
       cluster: settings.cluster,
@@ -223,23 +223,23 @@ export class Agent {
     const { settings, config, key, log } = this;
     const to = { server: settings.server, port: settings.serverPort };
     const incarnation = () => this.membership?.table.incarnation ?? 0;
-    const runCommands = orderTaker({ ...to, node: self.id, incarnation, keys: () => key.keys, hpc: settings.hpc?.mountPoint ?? '', log });
+    const runCommands = createCommandRunner({ ...to, node: self.id, incarnation, keys: () => key.keys, hpc: settings.hpc?.mountPoint ?? '', log });
     const applyCpuFeatures = sessionInstructions({ isAdopting: config.adopt !== 'off', log });
-    const answered = (body: string): void => {
+    const onReply = (body: string): void => {
       runCommands(body);
       void applyCpuFeatures(body);
     };
-    return new Reporter({ ...to, interval: settings.reportInterval, report: () => this.currentReport(self), key: () => key.keys[0], answered, log });
+    return new Reporter({ ...to, interval: settings.reportInterval, report: () => this.currentReport(self), key: () => key.keys[0], answered: onReply, log });
   }
 
   /** Starts the link, /mfs and migration. If that fails, the node remains a cluster member that runs no jobs. */
-  private async connectPeers({ id, address }: Self, { table, tell }: Membership, map: FollowedMap): Promise<void> {
+  private async connectPeers({ id, address }: Self, { table, tell }: Membership, map: MapWatcher): Promise<void> {
     const { settings, config, state, key, sampler, log } = this;
-    tellNoJobs(notReady);
+    writeNoJobsReason(notReadyError);
     try {
-      takePrecedence();
+      raiseAgentPriority();
     } catch (error) {
-      log('warn', 'agent.equal', { reason: sentence(error) });
+      log('warn', 'agent.equal', { reason: errorMessage(error) });
     }
     try {
       this.peers = await startPeers({
@@ -256,7 +256,7 @@ export class Agent {
         homeLost: config.homeLost,
         mfsCache: config.mfsCache,
         adopt: config.adopt,
-        way: this.userPriority,
+        eviction: this.userPriority,
         measures: this.metrics.measures,
         program: process.argv[1],
         report: () => this.reporter?.poke(),
@@ -265,12 +265,12 @@ export class Agent {
       });
       this.reporter?.poke();
     } catch (error) {
-      tellNoJobs(error);
-      log('warn', 'link.absent', { reason: sentence(error), hint: error instanceof FarmError ? error.hint : undefined });
+      writeNoJobsReason(error);
+      log('warn', 'link.absent', { reason: errorMessage(error), hint: error instanceof FarmError ? error.hint : undefined });
     }
   }
 
-  private async serveHpc(map: FollowedMap): Promise<Service | undefined> {
+  private async serveHpc(map: MapWatcher): Promise<Service | undefined> {
     const { settings, config, state, key, log } = this;
     if (settings.hpc === undefined) return undefined;
     const source = hpcSource({
@@ -282,19 +282,19 @@ export class Agent {
       now,
       hardware,
       tablePath: tablePath(settings),
-      ensureIn: (fresh) => void identify(fresh, settings, 'the table', config.id),
+      assertContainsSelf: (fresh) => void identifySelf(fresh, settings, 'the table', config.id),
       tell: () => this.membership?.tell(),
-      look: () => this.reloadFiles(),
+      reloadMap: () => this.reloadFiles(),
       jobs: () => this.peers?.migration?.source,
     });
     const { mountPoint, port } = settings.hpc;
     try {
       const service = await startHpc(source, { log, mountPoint, key: key.keys[0], port });
-      if (mountPoint === hpcPlace) this.stopping.signal.addEventListener('abort', openDesk(service.tree, log));
+      if (mountPoint === hpcMountPoint) this.stopping.signal.addEventListener('abort', startToolServer(service.tree, log));
       return service;
     } catch (error) {
       // Cluster membership does not depend on /hpc.
-      log('error', 'hpc.absent', { reason: sentence(error) });
+      log('error', 'hpc.absent', { reason: errorMessage(error) });
       return undefined;
     }
   }
@@ -314,8 +314,8 @@ export class Agent {
   };
 
   private reloadFiles(): void {
-    void this.key.look();
-    void this.map?.look();
+    void this.key.poll();
+    void this.map?.poll();
   }
 
   private currentReport({ id, address }: Self): AgentReport {
@@ -330,7 +330,7 @@ export class Agent {
       failedUnits: this.system.failedUnits,
       linkSpeed: linkSpeed(address),
       takesJobs: migration !== undefined,
-      people: loggedIn(),
+      people: loggedInUids(),
       jobs: migration?.reportedJobs() ?? [],
       cpus: this.sampler.cpus(),
       version: agentVersion,
@@ -338,7 +338,7 @@ export class Agent {
     return this.composeReport(self, this.metrics.measures(), table);
   }
 
-  private currentStatus({ file }: FollowedMap): Status {
+  private currentStatus({ file }: MapWatcher): Status {
     const { name, cluster } = this.settings;
     const table = this.membership?.table;
     const members = table === undefined ? [] : statusMembers(table, this.metrics.facts(), file.map.addresses, now());

@@ -1,8 +1,8 @@
-// Answers from the running agent what /hpc shows, and carries out the changes that are written there.
+// Implements the reads and writes of /hpc on top of the running agent.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type Ipv4, ipv4Any } from '../base/addresses.ts';
 import { FarmError, systemCode } from '../base/errors.ts';
-import type { AdminFlags, Facts, Measures } from '../cluster/entry.ts';
+import type { AdminFlags, NodeFacts, Measures } from '../cluster/entry.ts';
 import { parseHosts } from '../cluster/map/hosts.ts';
 import { parseMap } from '../cluster/map/map.ts';
 import { type ClusterMap, expandMap } from '../cluster/map/nodes.ts';
@@ -10,11 +10,11 @@ import type { MemberState, MemberTable } from '../cluster/members.ts';
 import type { JobSource } from './hpc/job-files.ts';
 import type { HpcNode, HpcSource } from './hpc/source.ts';
 import { type MapFile, mapText } from './membership/cluster-files.ts';
-import type { AgentState } from './settings/kept-state.ts';
+import type { AgentState } from './settings/persistent-state.ts';
 
 const statusOf: Readonly<Record<MemberState, HpcNode['status']>> = { alive: 'up', suspect: 'suspect', dead: 'down', left: 'left', unknown: 'unknown' };
 
-/** Numbers shown for a quiet node, which tells none, and for a node that was never heard of. */
+/** Shown for quiet nodes and nodes never seen. */
 const unmeasured: Measures = {
   load: 0,
   utilization: 0,
@@ -29,23 +29,23 @@ export interface HpcSourceOptions {
   readonly map: () => MapFile;
   /** Returns undefined while this node is in no cluster. */
   readonly table: () => MemberTable | undefined;
-  readonly facts: () => Facts;
+  readonly facts: () => NodeFacts;
   readonly state: AgentState;
   readonly now: () => number;
-  /** File in which a table that was set stays until the next boot. */
+  /** Stores a manually set map until the next boot. */
   readonly tablePath: string;
-  /** Tells the cluster that flags or speed have changed. */
+  /** Announces changed flags or speed to the cluster. */
   readonly tell: () => void;
-  /** Throws `FarmError` `map.self` for a table without this machine: with such a table no agent could start until the next boot. */
-  readonly ensureIn: (map: ClusterMap) => void;
-  /** Looks at the table, because it was set or removed. */
-  readonly look: () => void;
+  /** Throws `FarmError` `map.self` if the map omits this machine, which would keep the agent from starting until reboot. */
+  readonly assertContainsSelf: (map: ClusterMap) => void;
+  /** Called after the map was set or cleared. */
+  readonly reloadMap: () => void;
   readonly hardware: () => string;
-  /** Returns the migration of this node, or undefined if it has none. */
+  /** Returns undefined if migration is unavailable. */
   readonly jobs: () => MigrationSource | undefined;
 }
 
-/** The part of the source that migration answers. */
+/** The part provided by the migration service. */
 export interface MigrationSource extends JobSource {
   readonly bring: () => void;
   readonly abroad: () => number;
@@ -63,7 +63,7 @@ export function hpcSource(options: HpcSourceOptions): HpcSource {
   };
   const setFlag = (flag: keyof AdminFlags, on: boolean): void => {
     const flags = { ...state.get().flags, [flag]: on };
-    // A guest that is sent away must not come back (mosctl(1)), and a guest that is let in is not sent away.
+    // `expel` implies `block` (mosctl(1)), and unblocking cancels `expel`.
     if (flag === 'expel' && on) flags.block = true;
     if (flag === 'block' && !on) flags.expel = false;
     state.set({ flags });
@@ -72,7 +72,7 @@ export function hpcSource(options: HpcSourceOptions): HpcSource {
   const migration = (what: string): MigrationSource => {
     const jobs = options.jobs();
     if (jobs !== undefined) return jobs;
-    throw new FarmError('migration.absent', `this node does not migrate processes: there are no ${what}`, 'journalctl -u farm-agent says what it lacks');
+    throw new FarmError('migration.absent', `this node does not migrate processes: there are no ${what}`, 'journalctl -u farm-agent shows what is missing');
   };
   return {
     self,
@@ -90,7 +90,7 @@ export function hpcSource(options: HpcSourceOptions): HpcSource {
     setFlag,
     setSpeed(speed) {
       if (!Number.isInteger(speed) || speed < 1 || speed > 0xffffffff)
-        throw new FarmError('speed.invalid', `${speed} is not a speed`, 'give a whole number; 10000 is the standard processor');
+        throw new FarmError('speed.invalid', `${speed} is not a speed`, 'give an integer; 10000 is the standard CPU');
       state.set({ speed: { value: speed, hardware: options.hardware(), set: true } });
       options.tell();
     },
@@ -101,17 +101,17 @@ export function hpcSource(options: HpcSourceOptions): HpcSource {
     map: () => mapText(options.map().entries),
     setMap(text) {
       const map = expandMap(parseMap(text, 'the table').entries, parseHosts(readHosts()), 'the table');
-      if (map.addresses.size > 0) options.ensureIn(map);
+      if (map.addresses.size > 0) options.assertContainsSelf(map);
       writeFileSync(options.tablePath, text);
-      options.look();
+      options.reloadMap();
     },
     clearMap() {
       writeFileSync(options.tablePath, '# in no cluster\n');
-      options.look();
+      options.reloadMap();
     },
     expel() {
       migration('guests to send away');
-      // Expelling is over when the last guest has gone; the block, so that none comes back, stays.
+      // `expel` clears when the last guest has left; `block` remains.
       setFlag(options.facts().guests > 0 ? 'expel' : 'block', true);
     },
     bring() {
@@ -129,12 +129,12 @@ export function hpcSource(options: HpcSourceOptions): HpcSource {
   };
 }
 
-function node(id: number, name: string, address: string, status: HpcNode['status'], facts: Facts | undefined, age: number): HpcNode {
-  const { flags, guests, version, speed, cpus, measures } = facts ?? nobody;
+function node(id: number, name: string, address: string, status: HpcNode['status'], facts: NodeFacts | undefined, age: number): HpcNode {
+  const { flags, guests, version, speed, cpus, measures } = facts ?? unknownFacts;
   return { id, name, address, status, speed, cpus, flags, guests, version, age, ...(measures ?? unmeasured) };
 }
 
-const nobody: Facts = {
+const unknownFacts: NodeFacts = {
   flags: { stay: false, lstay: false, block: false, quiet: false, nomfs: false, expel: false },
   guests: 0,
   version: '',

@@ -1,4 +1,4 @@
-// Runs the agent's program from its file, without a startup snapshot.
+// The agent's entry point when run without a startup snapshot.
 import { runAgentProgram } from './program.ts';
 
 runAgentProgram();

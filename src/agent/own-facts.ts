@@ -1,11 +1,11 @@
-// Keeps the facts that this node tells the others about itself: its load, speed, flags and number of guests.
-import type { AdminFlags, Facts, Measures } from '../cluster/entry.ts';
+// Maintains the facts that this node gossips: load, speed, flags and guest count.
+import type { AdminFlags, NodeFacts, Measures } from '../cluster/entry.ts';
 import type { Sampler } from './machine/sample.ts';
-import type { AgentState } from './settings/kept-state.ts';
+import type { AgentState } from './settings/persistent-state.ts';
 
 export interface OwnFactsOptions {
   readonly state: Pick<AgentState, 'get'>;
-  /** Returns the flags that hold now. */
+  /** Returns the effective flags. */
   readonly flags: () => AdminFlags;
   readonly sampler: Sampler;
   /** Returns the number of jobs of other homes that run here. */
@@ -15,18 +15,18 @@ export interface OwnFactsOptions {
 }
 
 export interface OwnFacts {
-  /** Measures this machine, and returns the new facts. Called once in each round of gossip. A quiet node measures nothing. */
-  measure(): Facts;
-  /** Returns the facts with the last measures. */
-  facts(): Facts;
-  /** Returns the last measures; undefined before the first round and on a quiet node. */
+  /** Samples the machine, unless the node is quiet. Called once per gossip round. */
+  measure(): NodeFacts;
+  /** Returns the facts without sampling. */
+  facts(): NodeFacts;
+  /** Returns the last sample; undefined before the first round or on a quiet node. */
   measures(): Measures | undefined;
 }
 
 export function ownFacts({ state, flags, sampler, guests, version, now }: OwnFactsOptions): OwnFacts {
   let measures: Measures | undefined;
 
-  function facts(): Facts {
+  function facts(): NodeFacts {
     const { speed } = state.get();
     return { flags: flags(), guests: guests(), version, speed: speed?.value ?? 1, cpus: sampler.cpus(), measures };
   }

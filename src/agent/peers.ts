@@ -1,42 +1,41 @@
-// Starts the parts that connect this node with others, besides gossip: the link between agents, /mfs and migration.
-// Each part works without those after it.
+// Starts the link, /mfs and migration, in that order. Each works without the later ones.
 import { lookup } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { parseIpv4 } from '../base/addresses.ts';
-import { FarmError, sentence } from '../base/errors.ts';
+import { FarmError, errorMessage } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
 import { noFlags } from '../cluster/entry.ts';
 import { startLink } from '../cluster/link/tls-link.ts';
 import { kernelMounts, startRoots } from './jobs/criu/root.ts';
-import { isGivenUp } from './jobs/home/lost.ts';
+import { isGivenUp } from './jobs/home/lost-jobs.ts';
 import { startRootsServer } from './jobs/locks/roots-server.ts';
 import { bootId, locksDirectory } from './jobs/locks/service.ts';
-import { type Migration, type MigrationOptions, startMigration } from './jobs/migration.ts';
-import { answerPower } from './jobs/server-questions.ts';
-import { mfsPlace, startMfs } from './mfs/server.ts';
+import { type Migration, type MigrationOptions, startMigration } from './jobs/start.ts';
+import { servePowerRequests } from './jobs/server-requests.ts';
+import { mfsMountPoint, startMfs } from './mfs/server.ts';
 
 export interface PeersOptions extends Omit<MigrationOptions, 'link' | 'rootOf' | 'locate' | 'image'> {
   /** Path of this program's file. */
   readonly program: string | undefined;
-  /** Seconds for which /mfs keeps names and attributes. */
+  /** /mfs name and attribute cache time, in seconds. */
   readonly mfsCache: number;
 }
 
 export interface Peers {
-  /** Undefined if jobs do not move here. */
+  /** Undefined if migration is unavailable. */
   readonly migration: Migration | undefined;
   close(): Promise<void>;
 }
 
-/** Throws `FarmError` `link.port`. Without criu, or without an NFS client, the other parts work, and the log names those that do not. */
+/** Throws `FarmError` `link.port`. A missing CRIU or NFS client is logged and disables only the dependent parts. */
 export async function startPeers({ program, mfsCache, ...options }: PeersOptions): Promise<Peers> {
   const { self, table, state, keys, map, refuse, log } = options;
   const server = await lookup(options.server, 4).then(
     ({ address }) => parseIpv4(address),
-    () => undefined, // then the server cannot ask anything of this node
+    () => undefined, // the server's requests are then refused
   );
   const link = await startLink({ self, map, keys, refuse, log, server: () => server });
-  answerPower(link, (program) => run(program, []), log);
+  servePowerRequests(link, (program) => run(program, []), log);
   let migration: Migration | undefined;
   const members = () =>
     [...map().addresses.keys()].map((id) => {
@@ -51,11 +50,11 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
     members,
     nomfs: () => state.get().flags.nomfs,
     log,
-    mountPoint: mfsPlace,
+    mountPoint: mfsMountPoint,
     cacheSeconds: mfsCache,
     program,
   }).catch((error: unknown) => {
-    log('error', 'mfs.absent', { reason: sentence(error) });
+    log('error', 'mfs.absent', { reason: errorMessage(error) });
     return undefined;
   });
   const inUse = () => migration?.homes() ?? new Set<number>();
@@ -67,7 +66,7 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
       const image = bootedImage(await readFile('/proc/self/mountinfo', 'utf8'));
       migration = await startMigration({ ...options, link, rootOf: roots.rootOf, locate: mfs.locate, image });
     } catch (error) {
-      log('warn', 'migration.absent', { reason: sentence(error), hint: error instanceof FarmError ? error.hint : undefined });
+      log('warn', 'migration.absent', { reason: errorMessage(error), hint: error instanceof FarmError ? error.hint : undefined });
     }
   }
   return {

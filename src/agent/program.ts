@@ -1,60 +1,59 @@
-// The program farm-agent, which runs on every node: `farm-agent [options]` is the daemon, `farm-agent status` asks it.
-// Nothing here may run or be read when the file is loaded: a startup snapshot is made from it on another machine.
+// The farm-agent command: runs the daemon, or queries it with `status`. Loading this module must have no side effects or I/O, because the startup snapshot is built on another machine.
 import { parseArgs } from 'node:util';
-import { FarmError, sentence, systemCode } from '../base/errors.ts';
+import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
 import { readJson } from '../base/fields.ts';
 import { Agent, agentVersion } from './daemon.ts';
 import { openAgentLog } from './log.ts';
 import { isFilesThread, serveFilesThread } from './mfs/files-thread.ts';
 import { defaultSocketPath, readSettings, usage } from './settings/settings.ts';
-import { askStatus, printStatus, readStatus } from './status.ts';
+import { fetchAgentStatus, printStatus, readStatus } from './status.ts';
 
-/** Exit status for faulty settings, key or map: starting again helps only when somebody has mended them. */
-const exitUnable = 2;
+/** Invalid settings, key or map: a restart will not help. */
+const configErrorStatus = 2;
 
-/** Runs the program with the arguments of this process. `begun` is called when the daemon runs, or has said why it cannot. */
-export function runAgentProgram(begun: () => void = () => {}): void {
+/** Calls `onStarted` once the daemon has started or failed to. */
+export function runAgentProgram(onStarted: () => void = () => {}): void {
   if (isFilesThread()) serveFilesThread();
-  else main(process.argv.slice(2), begun).catch(fail);
+  else main(process.argv.slice(2), onStarted).catch(fail);
 }
 
-async function main(args: readonly string[], begun: () => void): Promise<void> {
+async function main(args: readonly string[], onStarted: () => void): Promise<void> {
   const [first] = args;
   if (args.includes('--help') || args.includes('-h') || first === 'help') process.stdout.write(usage);
   else if (first === '--version') process.stdout.write(`${agentVersion}\n`);
   else if (first === 'status') await showStatus(args.slice(1));
-  else await runDaemon(args, begun);
+  else await runDaemon(args, onStarted);
 }
 
 async function showStatus(args: readonly string[]): Promise<void> {
   const options = { json: { type: 'boolean' }, socket: { type: 'string', default: defaultSocketPath } } as const;
   const { values } = parseArgs({ args: [...args], options, strict: true, allowPositionals: false });
-  const text = await askStatus(values.socket);
+  const text = await fetchAgentStatus(values.socket);
   process.stdout.write(values.json === true ? `${text}\n` : printStatus(readJson(text, readStatus)));
 }
 
-async function runDaemon(args: readonly string[], begun: () => void): Promise<void> {
+async function runDaemon(args: readonly string[], onStarted: () => void): Promise<void> {
   const { JOURNAL_STREAM } = process.env;
   const log = openAgentLog(process.stderr, JOURNAL_STREAM !== undefined);
   const stopped = new Promise<undefined>((resolve) => {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => resolve(undefined));
   });
-  process.on('SIGHUP', () => {}); // the agent looks at its map anyway; a stray SIGHUP is no reason to leave the cluster
+  process.on('SIGHUP', () => {}); // the map is polled anyway, so just survive SIGHUP
   for (;;) {
-    const agent = await Agent.start(readSettings(args), log).finally(begun);
+    const agent = await Agent.start(readSettings(args), log).finally(onStarted);
     const failure = await Promise.race([stopped, agent.failed]);
-    if (failure === undefined) await agent.saveGuests();
+    if (failure === undefined) await agent.evacuateGuests();
     await agent.stop();
     if (failure === undefined) break;
     if (failure.code !== 'agent.restart') throw failure;
     log('warn', 'agent.restart', { reason: failure.message });
   }
-  process.exit(0); // systemctl --wait or a lookup may still be under way, and would keep the process
+  process.exit(0); // a pending systemctl --wait or DNS lookup would keep the process alive
 }
 
 function fail(error: unknown): void {
-  const misused = systemCode(error)?.startsWith('ERR_PARSE_ARGS') === true;
-  const hint = error instanceof FarmError ? error.hint : misused ? 'farm-agent --help lists the options' : undefined;
-  process.stderr.write(`farm-agent: ${sentence(error)}\n${hint === undefined ? '' : `  ${hint}\n`}`);
-  process.exit(exitUnable);
+  const isUsageError = systemCode(error)?.startsWith('ERR_PARSE_ARGS') === true;
+  const hint = error instanceof FarmError ? error.hint : isUsageError ? 'farm-agent --help lists the options' : undefined;
+  process.stderr.write(`farm-agent: ${errorMessage(error)}\n${hint === undefined ? '' : `  ${hint}\n`}`);
+  process.exit(configErrorStatus);
 }

@@ -1,5 +1,4 @@
-// Makes the startup snapshot of the agent and the tools, when Node.js runs it with --build-snapshot-config: nodejs.org/api/cli.html.
-// The first argument of a process that starts from the snapshot names the plain program in whose place it runs.
+// Entry point for the startup snapshot of the agent and tools (--build-snapshot-config, nodejs.org/api/cli.html). At run time, the first argument selects the program.
 import { renameSync } from 'node:fs';
 import { basename } from 'node:path';
 import { startupSnapshot } from 'node:v8';
@@ -7,21 +6,21 @@ import { systemCode } from '../base/errors.ts';
 import { runAgentProgram } from './program.ts';
 import { runTool } from './tools/program.ts';
 
-/** Marks of templates/root/usr/lib/farm/start: an agent tries the snapshot, and an agent has begun from it. */
-const tried = '/run/farm/snapshot-tried';
-const works = '/run/farm/snapshot-works';
+/** Markers for templates/root/usr/lib/farm/start: the snapshot is being tried, or has worked. */
+const triedMarker = '/run/farm/snapshot-tried';
+const worksMarker = '/run/farm/snapshot-works';
 
 startupSnapshot.setDeserializeMainFunction(() => {
-  if (basename(process.argv[1] ?? '') === 'farm-agent.mjs') runAgentProgram(proveSnapshot);
+  if (basename(process.argv[1] ?? '') === 'farm-agent.mjs') runAgentProgram(markSnapshotWorking);
   else void runTool();
 });
 
 /** Lets tools and later agents start from the snapshot, too. */
-function proveSnapshot(): void {
+function markSnapshotWorking(): void {
   try {
-    renameSync(tried, works);
+    renameSync(triedMarker, worksMarker);
   } catch (error) {
-    // An agent that the service did not start has no mark to move, and one that begins anew in the same process has moved it.
+    // There is no marker if the agent was started by hand or restarted in-process.
     if (systemCode(error) !== 'ENOENT' && systemCode(error) !== 'EACCES') throw error;
   }
 }

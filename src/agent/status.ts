@@ -2,20 +2,20 @@
 import { chmodSync, mkdirSync, rmSync } from 'node:fs';
 import { connect, createServer, type Server } from 'node:net';
 import { dirname } from 'node:path';
-import { FarmError, sentence, systemCode } from '../base/errors.ts';
-import { amount, fields, list, oneOf, perhaps, text, whole } from '../base/fields.ts';
+import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
+import { nonNegative, fields, list, oneOf, optionalField, text, integer } from '../base/fields.ts';
 import { isListening } from '../base/network/unix-socket.ts';
-import { type Facts, flagNames } from '../cluster/entry.ts';
-import { nodeIdMax } from '../cluster/map/map.ts';
+import { type NodeFacts, flagNames } from '../cluster/entry.ts';
+import { maxNodeId } from '../cluster/map/map.ts';
 import { type MemberState, type MemberTable, memberStates } from '../cluster/members.ts';
 import { readFacts } from '../cluster/messages/server/facts.ts';
 import { type Stage, stages } from '../cluster/messages/server/report.ts';
 
-/** Most bytes of a status: a table of 65,535 members stays below this. */
-const statusBytesMax = 32 * 1024 * 1024;
+/** Enough for 65,535 members. */
+const maxStatusBytes = 32 * 1024 * 1024;
 
-/** Time to wait for the status, in milliseconds. The socket is local and an agent answers at once, unless it hangs. */
-const answerTimeout = 3000;
+/** Only a hung agent takes this long. */
+const replyTimeoutMs = 3000;
 
 export interface StatusMember {
   readonly id: number;
@@ -23,7 +23,7 @@ export interface StatusMember {
   readonly state: MemberState | 'self';
   /** Age of `facts`, in seconds. */
   readonly age?: number | undefined;
-  readonly facts?: Facts | undefined;
+  readonly facts?: NodeFacts | undefined;
 }
 
 export interface Status {
@@ -34,47 +34,47 @@ export interface Status {
   readonly stage: Stage;
   readonly system: string;
   readonly version: string;
-  /** Datagrams that were not taken, by reason. */
+  /** Rejected datagrams, by reason. */
   readonly refused: Readonly<Record<string, number>>;
   /** All members, this node included, sorted by id. */
   readonly members: readonly StatusMember[];
 }
 
-/** Returns the members for a status: this node, with its own `facts`, and all others that it knows. */
-export function statusMembers(table: MemberTable, facts: Facts, addresses: ReadonlyMap<number, string>, now: number): readonly StatusMember[] {
+/** Lists this node, with its own `facts`, and all known members. */
+export function statusMembers(table: MemberTable, facts: NodeFacts, addresses: ReadonlyMap<number, string>, now: number): readonly StatusMember[] {
   const address = (id: number) => addresses.get(id) ?? '-';
   const members: StatusMember[] = [{ id: table.self, address: address(table.self), state: 'self', facts }];
   for (const member of table.members.values()) {
-    const heard = member.facts === undefined ? {} : { facts: member.facts, age: Math.max(0, Math.round(now - member.madeAt) / 1000) };
-    members.push({ id: member.id, address: address(member.id), state: member.state, ...heard });
+    const known = member.facts === undefined ? {} : { facts: member.facts, age: Math.max(0, Math.round(now - member.madeAt) / 1000) };
+    members.push({ id: member.id, address: address(member.id), state: member.state, ...known });
   }
   return members.sort((a, b) => a.id - b.id);
 }
 
-/** Opens the socket, and replaces a stale one of a dead agent. Throws `FarmError` `agent.running` or `agent.socket`. */
+/** Replaces a dead agent's stale socket. Throws `FarmError` `agent.running` or `agent.socket`. */
 export async function serveStatus(path: string, status: () => Status): Promise<Server> {
   try {
     mkdirSync(dirname(path), { recursive: true });
     if (await isListening(path)) throw new FarmError('agent.running', `an agent answers on ${path} already`, 'stop it first: systemctl stop farm-agent');
     rmSync(path, { force: true });
     const server = createServer((socket) => {
-      socket.on('error', () => socket.destroy()); // the program that asked is gone
+      socket.on('error', () => socket.destroy()); // the client disconnected
       socket.end(JSON.stringify(status()));
     });
     server.maxConnections = 16;
     await new Promise<void>((resolve, reject) => server.once('error', reject).listen(path, resolve));
-    chmodSync(path, 0o666); // connecting needs write permission (unix(7)), and every user may look
+    chmodSync(path, 0o666); // any user may connect, which needs write permission (unix(7))
     return server;
   } catch (error) {
     if (error instanceof FarmError) throw error;
-    throw new FarmError('agent.socket', `${path} cannot be opened: ${sentence(error)}`, 'run the agent as root, or choose another place with --socket', error);
+    throw new FarmError('agent.socket', `${path} cannot be opened: ${errorMessage(error)}`, 'run the agent as root, or choose another path with --socket', error);
   }
 }
 
-/** Returns the JSON text with which the running agent answers. Throws `FarmError` `agent.absent`. */
-export async function askStatus(path: string): Promise<string> {
+/** Returns the running agent's status as JSON text. Throws `FarmError` `agent.absent`. */
+export async function fetchAgentStatus(path: string): Promise<string> {
   const socket = connect(path);
-  socket.setTimeout(answerTimeout, () => socket.destroy(new Error('no answer')));
+  socket.setTimeout(replyTimeoutMs, () => socket.destroy(new Error('no answer')));
   const chunks: Buffer[] = [];
   let size = 0;
   try {
@@ -82,7 +82,7 @@ export async function askStatus(path: string): Promise<string> {
       if (!Buffer.isBuffer(chunk)) continue;
       chunks.push(chunk);
       size += chunk.length;
-      if (size > statusBytesMax) throw new Error('the answer does not end');
+      if (size > maxStatusBytes) throw new Error('the reply is too long');
     }
   } catch (error) {
     throw new FarmError(
@@ -101,25 +101,25 @@ export function readStatus(value: unknown): Status {
   const refused = fields(from.get('refused'), 'refused');
   return {
     name: text(from, 'name'),
-    id: whole(from, 'id'),
+    id: integer(from, 'id'),
     cluster: text(from, 'cluster'),
     map: text(from, 'map'),
     stage: oneOf(from, 'stage', stages),
     system: text(from, 'system'),
     version: text(from, 'version'),
-    refused: Object.fromEntries([...refused.keys()].map((reason) => [reason, whole(refused, reason)])),
-    members: list(from, 'members', nodeIdMax, readMember),
+    refused: Object.fromEntries([...refused.keys()].map((reason) => [reason, integer(refused, reason)])),
+    members: list(from, 'members', maxNodeId, readMember),
   };
 }
 
 function readMember(value: unknown): StatusMember {
   const from = fields(value, 'a member');
-  const [age, facts] = [perhaps(from, 'age', amount), perhaps(from, 'facts', (all, name) => readFacts(all.get(name)))];
-  const member = { id: whole(from, 'id', 1, nodeIdMax), address: text(from, 'address'), state: oneOf(from, 'state', ['self', ...memberStates] as const) };
+  const [age, facts] = [optionalField(from, 'age', nonNegative), optionalField(from, 'facts', (all, name) => readFacts(all.get(name)))];
+  const member = { id: integer(from, 'id', 1, maxNodeId), address: text(from, 'address'), state: oneOf(from, 'state', ['self', ...memberStates] as const) };
   return { ...member, age, facts };
 }
 
-/** Returns the status as a table for people. */
+/** Formats the status as a table. */
 export function printStatus(status: Status): string {
   const rows = status.members.map(({ id, address, state, age, facts }) => [
     String(id),

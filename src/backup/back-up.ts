@@ -1,30 +1,30 @@
-// Makes a backup of a farm while its nodes work. First come the files that nodes share, one by one; then everything else, as it is at one moment.
+// Backs up a running farm: first the shared files, one by one, then a point-in-time copy of everything else.
 import { existsSync, lstatSync, readdirSync, realpathSync, rmSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import type { Clock } from '../base/clock.ts';
 import { FarmError, systemCode, WireError } from '../base/errors.ts';
-import { amount, type Fields, fields, perhaps, readJson, text, texts, whole } from '../base/fields.ts';
+import { nonNegative, type Fields, fields, optionalField, readJson, text, texts, integer } from '../base/fields.ts';
 import { makeOwnedDirectory } from '../base/owner.ts';
 import { checkpointsPath } from '../cluster/messages/server/jobs.ts';
 import { allSharedDirectory, backupDirectory, backupHolder, heldDirectory, sharedDirectory, stateDirectory } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
 import { takeLock } from '../farm/edit/config-lock.ts';
-import { holdJournals, holdOtherState, holdPath } from '../farm/roots/held-moment.ts';
+import { holdJournals, holdOtherState, holdPath } from '../farm/roots/backup-hold.ts';
 import { privateTrees } from '../farm/roots/private-directories.ts';
-import { byServerOrHere } from '../farm/roots/server-lock.ts';
+import { runOnServerOrLocally } from '../farm/roots/server-lock.ts';
 import type { OnProgress } from '../image/progress.ts';
 import { type DiskSurvey, disksFile, isSameDirectory, noteDisks, surveyDisks } from './disks.ts';
 import { type Frozen, freeze, thaw } from './frozen-paths.ts';
-import { noteBackup, usedPlaces } from './last-backup.ts';
+import { recordBackup, usedRepositories } from './last-backup.ts';
 import { isWithin, type Link, linksOf, targetsBelow } from './linked-parts.ts';
-import { filesOfTag, filesTag, incompleteTag, momentTag, openOrMake, type Snapshot, snapshots } from './repository.ts';
-import { type Repository, restic, someUnread } from './restic.ts';
-import { objectsBelow, readSeen, stayed, writeSeen } from './seen-files.ts';
+import { filesOfTag, filesTag, incompleteTag, stateSnapshotTag, openOrInitRepository, type Snapshot, snapshots } from './repository.ts';
+import { type Repository, restic, incompleteExitStatus } from './restic.ts';
+import { objectsBelow, readInventory, compareInventories, writeInventory } from './file-inventory.ts';
 
-export interface BackupTerms {
+export interface BackupOptions {
   readonly farm: Pick<Farm, 'directory' | 'name' | 'profiles'>;
   readonly repository: Repository;
-  /** True if a new repository may be made in a place whose backups are gone. */
+  /** Allows creating a new repository where an earlier one has disappeared. */
   readonly init: boolean;
   /** True if disks that earlier backups saw are no longer expected. */
   readonly forgetDisks: boolean;
@@ -39,7 +39,7 @@ interface Stored {
   readonly addedBytes: number;
   readonly totalBytes: number;
   readonly files: number;
-  /** Paths of shared files that somebody changed while they were read: the backup has them as they were before, after, or in between. */
+  /** Shared files modified while being read; their copies may be inconsistent. */
   readonly changed: readonly string[];
   /** Paths that could not be read, with the reason. */
   readonly unread: readonly string[];
@@ -50,11 +50,11 @@ export interface BackupReport extends Stored, Pick<DiskSurvey, 'unmounted' | 'em
   readonly keptLinks: readonly Link[];
 }
 
-/** Directories of the farm that many nodes read or write at any time. No moment could be held that long. */
+/** Directories in constant use by many nodes, too large for a point-in-time copy. */
 const sharedEntries: readonly string[] = ['images', 'shared', 'uploads'];
 
-/** Returns true if the snapshot with shared files has this path, and not the one of the moment. */
-export function isOfFiles(path: string): boolean {
+/** Returns true if the path belongs to the files snapshot rather than the state snapshot. */
+export function isInFilesSnapshot(path: string): boolean {
   return sharedEntries.includes(path.split('/')[0] ?? '');
 }
 
@@ -62,31 +62,31 @@ export function isOfFiles(path: string): boolean {
 export const seenFile = 'shared-objects';
 
 /** Makes a backup. Throws `FarmError` `backup.*`, or the signal's reason. Whatever an interrupted one has stored need not be stored again. */
-export async function backUp(terms: BackupTerms): Promise<BackupReport> {
-  const { farm, repository, signal } = terms;
+export async function backUp(options: BackupOptions): Promise<BackupReport> {
+  const { farm, repository, signal } = options;
   const own = backupDirectory(farm.directory);
   makeOwnedDirectory(own, 0o700);
   const lock = join(own, 'lock');
   const holder = takeLock(lock);
-  if (holder !== undefined) throw new FarmError('backup.running', `${holder} is making a backup of this farm`, 'wait until it has ended');
+  if (holder !== undefined) throw new FarmError('backup.running', `${holder} is making a backup of this farm`, 'wait until it has finished');
   try {
-    const mayMake = terms.init || !usedPlaces(farm.directory).includes(repository.location);
-    const earlier = await openOrMake(repository, farm.name, mayMake, signal);
+    const mayCreate = options.init || !usedRepositories(farm.directory).includes(repository.location);
+    const earlier = await openOrInitRepository(repository, farm.name, mayCreate, signal);
     const links = linksOf(farm);
     const followed = links.filter(({ kind }) => kind === 'followed');
-    const disks = surveyDisks(farm, links, terms.forgetDisks);
+    const disks = surveyDisks(farm, links, options.forgetDisks);
     noteDisks(farm.directory, disks);
     const { unmounted, empty, mounted } = disks;
     const sources = { earlier, links: followed, mounted };
     const broken = links.filter(({ kind }) => kind === 'broken').map(({ path, target }) => `${path}: a symlink to ${target}, which is missing`);
-    const files = await backUpFiles(terms, sources);
+    const files = await backUpFiles(options, sources);
     const lacksFiles = [...unmounted, ...broken, ...(files?.unread ?? [])].length > 0;
-    const tags = [momentTag, ...(files === undefined ? [] : [filesOfTag(files.id)]), ...(lacksFiles ? [incompleteTag] : [])];
-    const moment = await backUpMoment(terms, sources, tags);
-    const id = moment.unread.length > 0 && !lacksFiles ? await tagIncomplete(terms, moment.id, earlier) : moment.id;
+    const tags = [stateSnapshotTag, ...(files === undefined ? [] : [filesOfTag(files.id)]), ...(lacksFiles ? [incompleteTag] : [])];
+    const moment = await backUpState(options, sources, tags);
+    const id = moment.unread.length > 0 && !lacksFiles ? await tagIncomplete(options, moment.id, earlier) : moment.id;
     const parts = files === undefined ? [moment] : [files, moment];
     const unread = [...broken, ...parts.flatMap((part) => part.unread)];
-    noteBackup(farm.directory, { id, time: terms.clock.now(), to: repository.location }, unread.length + unmounted.length === 0);
+    recordBackup(farm.directory, { id, time: options.clock.now(), to: repository.location }, unread.length + unmounted.length === 0);
     const sum = (of: (part: Stored) => number): number => parts.reduce((total, part) => total + of(part), 0);
     return {
       id,
@@ -105,7 +105,7 @@ export async function backUp(terms: BackupTerms): Promise<BackupReport> {
 }
 
 /** Marks the snapshot that was just made as incomplete, and returns the new id that restic gives it. */
-async function tagIncomplete({ repository, farm }: BackupTerms, id: string, earlier: readonly Snapshot[]): Promise<string> {
+async function tagIncomplete({ repository, farm }: BackupOptions, id: string, earlier: readonly Snapshot[]): Promise<string> {
   await restic(repository, ['tag', '--add', incompleteTag, id]);
   const added = (await snapshots(repository, farm.name)).filter((snapshot) => !earlier.some((old) => old.id === snapshot.id));
   const tagged = added.findLast(({ tags }) => tags.includes(incompleteTag));
@@ -116,25 +116,25 @@ async function tagIncomplete({ repository, farm }: BackupTerms, id: string, earl
 type Sources = Pick<Part, 'earlier' | 'links' | 'mounted'>;
 
 /** Stores images, shared paths and uploads. Notes which objects the shared paths had. */
-async function backUpFiles(terms: BackupTerms, sources: Sources): Promise<Stored | undefined> {
-  const { directory } = terms.farm;
+async function backUpFiles(options: BackupOptions, sources: Sources): Promise<Stored | undefined> {
+  const { directory } = options.farm;
   const entries = sharedEntries.filter((entry) => existsSync(join(directory, entry)));
   const seen = join(backupDirectory(directory), seenFile);
   rmSync(seen, { force: true });
   if (entries.length === 0) return undefined;
-  terms.onProgress('look at shared files');
-  const frozen = await freeze(terms.farm.profiles.flatMap(({ shared }) => shared.map(({ path }) => sharedDirectory(directory, path))));
+  options.onProgress('look at shared files');
+  const frozen = await freeze(options.farm.profiles.flatMap(({ shared }) => shared.map(({ path }) => sharedDirectory(directory, path))));
   try {
     const top = allSharedDirectory(directory);
     const before = `${seen}.before`;
     const linked = sources.links.filter(({ path }) => isWithin(path, 'shared')).map(({ path, target }) => ({ directory: join(directory, path), view: target }));
     const views = [...linked, ...frozen];
-    writeSeen(before, objectsBelow(top, views));
+    writeInventory(before, objectsBelow(top, views));
     const excluded = [join(sharedDirectory(directory, checkpointsPath), '*'), join(directory, 'images', '*', '.build-*')];
-    const report = await store(terms, { ...sources, entries, excluded, tags: [filesTag], frozen, step: 'store images and shared files' });
+    const report = await store(options, { ...sources, entries, excluded, tags: [filesTag], frozen, step: 'store images and shared files' });
     const changed: string[] = [];
     const note = (path: string): void => void changed.push(join('shared', Buffer.from(path, 'latin1').toString()));
-    writeSeen(seen, stayed(readSeen(before), objectsBelow(top, views), note));
+    writeInventory(seen, compareInventories(readInventory(before), objectsBelow(top, views), note));
     rmSync(before);
     return { ...report, changed: [...new Set([...changed, ...report.changed])] };
   } finally {
@@ -142,9 +142,9 @@ async function backUpFiles(terms: BackupTerms, sources: Sources): Promise<Stored
   }
 }
 
-/** Stores everything else as it is at one moment: farm.yaml, overlays, state, and what each node has written. */
-async function backUpMoment(terms: BackupTerms, sources: Sources, tags: readonly string[]): Promise<Stored> {
-  const { directory } = terms.farm;
+/** Stores a point-in-time copy of farm.yaml, overlays, state and private trees. */
+async function backUpState(options: BackupOptions, sources: Sources, tags: readonly string[]): Promise<Stored> {
+  const { directory } = options.farm;
   const held = heldDirectory(directory);
   const entries = readdirSync(directory).filter((entry) => !sharedEntries.includes(entry) && entry !== '.lab' && !entry.startsWith('farm.yaml.lock'));
   const state = stateDirectory(directory);
@@ -152,19 +152,19 @@ async function backUpMoment(terms: BackupTerms, sources: Sources, tags: readonly
   const excluded = [
     ...['control.sock', 'page.sock', 'page-tokens', 'nfs-*.sock', 'nfs-*.done', 'private/*/journal', 'private/.wiped-*'].map((path) => join(state, path)),
     join(state, 'private', '.farm-restore-*'),
-    // The batch queue makes these anew when it starts.
+    // The batch queue recreates these at startup.
     ...['batch/bin', 'batch/run', 'state/batch/lock', 'state/batch/troubles.json'].map((path) => join(directory, path)),
     ...['cache', 'lock', 'holder', 'last', 'incomplete', 'places', disksFile].map((name) => join(own, name)),
   ];
   rmSync(held, { recursive: true, force: true });
   makeOwnedDirectory(held, 0o700); // a server of another user puts its journals there
   const holder = takeLock(backupHolder(directory));
-  if (holder !== undefined) throw new FarmError('backup.running', `${holder} is making a backup of this farm`, 'wait until it has ended');
+  if (holder !== undefined) throw new FarmError('backup.running', `${holder} is making a backup of this farm`, 'wait until it has finished');
   try {
     const here = (): void => holdJournals(directory, privateTrees(directory));
-    await byServerOrHere(directory, { path: holdPath, body: '', here, meanwhile: 'a backup begins' }, terms.clock);
+    await runOnServerOrLocally(directory, { path: holdPath, body: '', runLocally: here, busyMessage: 'a backup begins' }, options.clock);
     holdOtherState(directory);
-    return await store(terms, { ...sources, entries, excluded, tags, step: 'store what nodes have written' });
+    return await store(options, { ...sources, entries, excluded, tags, step: 'store what nodes have written' });
   } finally {
     rmSync(backupHolder(directory), { force: true });
     rmSync(held, { recursive: true, force: true });
@@ -187,7 +187,7 @@ interface Part {
 }
 
 async function store(
-  { farm, repository, onProgress, signal }: BackupTerms,
+  { farm, repository, onProgress, signal }: BackupOptions,
   { entries, links, mounted, excluded, tags, earlier, frozen = [], step }: Part,
 ): Promise<Stored> {
   const { directory, name } = farm;
@@ -208,21 +208,21 @@ async function store(
   let summary: Fields | undefined;
   const told = (message: Fields): void => {
     if (message.get('message_type') === 'summary') summary = message;
-    else onProgress(step, perhaps(message, 'current_files', (from, field) => texts(from, field, 1000))?.[0], perhaps(message, 'percent_done', amount));
+    else onProgress(step, optionalField(message, 'current_files', (from, field) => texts(from, field, 1000))?.[0], optionalField(message, 'percent_done', nonNegative));
   };
   onProgress(step);
-  const { status, complaints } = await restic(repository, args, { cwd: directory, frozen, signal, told }, { status: someUnread });
-  if (summary === undefined) throw new FarmError('backup.failed', 'restic has not said what it stored', 'is it another program of this name? restic version');
-  const faults = complaints.flatMap((line) => faultIn(line, directory));
-  const isThere = ({ path }: Fault): boolean => !isGone(join(directory, path));
-  const unnamed = status === someUnread && faults.length === 0 ? [`restic does not name them: ${complaints.slice(-3).join('; ')}`] : [];
+  const { status, complaints: errors } = await restic(repository, args, { cwd: directory, frozen, signal, told }, { status: incompleteExitStatus });
+  if (summary === undefined) throw new FarmError('backup.failed', 'restic printed no backup summary', 'is it another program of this name? restic version');
+  const readErrors = errors.flatMap((line) => parseReadError(line, directory));
+  const stillExists = ({ path }: ReadError): boolean => !isGone(join(directory, path));
+  const unnamed = status === incompleteExitStatus && readErrors.length === 0 ? [`restic does not name them: ${errors.slice(-3).join('; ')}`] : [];
   return {
     id: text(summary, 'snapshot_id'),
-    addedBytes: whole(summary, 'data_added'),
-    totalBytes: whole(summary, 'total_bytes_processed'),
-    files: whole(summary, 'total_files_processed'),
-    changed: faults.filter((fault) => !isThere(fault) && fault.path.startsWith('shared/')).map(({ path }) => path),
-    unread: [...faults.filter(isThere).map(({ path, why }) => `${path}: ${why}`), ...unnamed],
+    addedBytes: integer(summary, 'data_added'),
+    totalBytes: integer(summary, 'total_bytes_processed'),
+    files: integer(summary, 'total_files_processed'),
+    changed: readErrors.filter((fault) => !stillExists(fault) && fault.path.startsWith('shared/')).map(({ path }) => path),
+    unread: [...readErrors.filter(stillExists).map(({ path, why }) => `${path}: ${why}`), ...unnamed],
   };
 }
 
@@ -251,14 +251,14 @@ function isGone(path: string): boolean {
   }
 }
 
-interface Fault {
+interface ReadError {
   /** Path from the farm's directory. */
   readonly path: string;
   readonly why: string;
 }
 
-/** Reads restic's complaint about a file that it could not read; returns nothing for other lines. */
-function faultIn(line: string, directory: string): readonly Fault[] {
+/** Parses a restic error about an unreadable file; ignores other lines. */
+function parseReadError(line: string, directory: string): readonly ReadError[] {
   try {
     return readJson(line, (value) => {
       const from = fields(value, 'a complaint');

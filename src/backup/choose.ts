@@ -1,4 +1,4 @@
-// Chooses one of the backups by the words of a user: the time or the day at which the farm was as wanted, or the backup's id.
+// Selects a backup by time, date or id.
 import { FarmError } from '../base/errors.ts';
 import { type Backup, backupsIn, snapshots } from './repository.ts';
 import type { Repository } from './restic.ts';
@@ -10,7 +10,7 @@ export async function chooseBackup(repository: Repository, farm: string | undefi
   const all = backupsIn(await snapshots(repository, farm));
   const farms = [...new Set(all.map((backup) => backup.farm))];
   if (farms.length > 1) throw new FarmError('restore.which', `${repository.location} has backups of ${farms.join(', ')}`, 'say which: --farm NAME');
-  const chosen = all.findLast(fitting(at));
+  const chosen = all.findLast(backupMatcher(at));
   if (chosen !== undefined) return chosen;
   const which = at === undefined ? '' : ` of ${at} or before`;
   throw new FarmError(
@@ -21,7 +21,7 @@ export async function chooseBackup(repository: Repository, farm: string | undefi
 }
 
 /** Returns the test for `at`: an id, a day such as 2026-12-20, or a time such as `2026-12-20 14:30`, in UTC. */
-export function fitting(at: string | undefined): (backup: Pick<Backup, 'id' | 'time'>) => boolean {
+export function backupMatcher(at: string | undefined): (backup: Pick<Backup, 'id' | 'time'>) => boolean {
   if (at === undefined) return () => true;
   const [, day, clock] = /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d:\d\d(?::\d\d)?)Z?)?$/.exec(at) ?? [];
   if (day === undefined) {

@@ -19,10 +19,9 @@ import { FarmError, unlessGone } from '../base/errors.ts';
 import type { Farm } from '../farm/config/farm.ts';
 import { isWithin, outerSharedPaths } from './linked-parts.ts';
 
-/** O_PATH of open(2), which Node.js has no name for. It needs no right to read the directory. */
+/** O_PATH of open(2), which Node.js does not export. Needs no read permission. */
 const pathOnly = 0o10000000;
 
-/** An open directory. */
 export interface OpenDirectory {
   /** A path that leads to this directory even after it was renamed, also for child processes. */
   readonly path: string;
@@ -49,7 +48,7 @@ function userDirectories(farm: Pick<Farm, 'directory' | 'profiles'>): readonly s
  * Opens the deepest directory above the absolute path `to` that exists, and returns it with the names that lead from there to `to`. With `makeParents`, the
  * missing directories are made. Throws `restore.link` and `restore.there`.
  */
-export function openAbove(farm: Pick<Farm, 'directory' | 'profiles'>, to: string, makeParents: boolean): { parent: OpenDirectory; missing: readonly string[] } {
+export function openExistingAncestor(farm: Pick<Farm, 'directory' | 'profiles'>, to: string, makeParents: boolean): { parent: OpenDirectory; missing: readonly string[] } {
   const ofUsers = userDirectories(farm);
   const names = to.split('/').filter((name) => name !== '');
   let parent = openDirectory('/');
@@ -63,28 +62,28 @@ export function openAbove(farm: Pick<Farm, 'directory' | 'profiles'>, to: string
       if (isLast) break;
       const isLink = stat?.isSymbolicLink() === true;
       if (isLink && ofUsers.some((directory) => isWithin(readlinkSync(parent.path), directory))) {
-        throw new FarmError('restore.link', `${shown} is a symlink in a shared path, and is not followed`, elsewhere);
+        throw new FarmError('restore.link', `${shown} is a symlink in a shared path, and is not followed`, otherDestinationHint);
       }
       if (isLink && !existsSync(entry)) {
-        throw new FarmError('restore.link', `${shown} is a symlink to ${readlinkSync(entry)}, which is missing`, `mount its disk, or ${elsewhere}`);
+        throw new FarmError('restore.link', `${shown} is a symlink to ${readlinkSync(entry)}, which is missing`, `mount its disk, or ${otherDestinationHint}`);
       }
       if (stat === undefined) mkdirSync(entry);
-      else if (!statSync(entry).isDirectory()) throw occupied(shown);
+      else if (!statSync(entry).isDirectory()) throw pathExistsError(shown);
       const next = openDirectory(entry, isLink ? 0 : constants.O_NOFOLLOW);
       parent.close();
       parent = next;
     }
-    throw occupied(to);
+    throw pathExistsError(to);
   } catch (error) {
     parent.close();
     throw error;
   }
 }
 
-const elsewhere = 'move it away first, or name another place: --to DIR';
+const otherDestinationHint = 'move it away first, or name another place: --to DIR';
 
-export function occupied(path: string): FarmError {
-  return new FarmError('restore.there', `${path} is there`, elsewhere);
+export function pathExistsError(path: string): FarmError {
+  return new FarmError('restore.there', `${path} already exists`, otherDestinationHint);
 }
 
 /** Makes a directory in `parent` that no other user can change, and returns a path in it. `close` removes both. Throws `restore.unsafe`. */

@@ -4,7 +4,7 @@ import { dirname, join, relative } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
 
-/** A directory, and the place where it is as it was at one moment. */
+/** A directory and the path of its read-only snapshot. */
 export interface Frozen {
   readonly directory: string;
   readonly view: string;
@@ -31,7 +31,7 @@ export async function freeze(directories: readonly string[]): Promise<readonly F
     await thaw([{ directory, view: '' }]); // an earlier backup may have been killed
     const snapshot = join(directory, snapshotName);
     const one = { directory, view: join(snapshot, relative(subvolume, real)) };
-    if (!(await isDone(['subvolume', 'snapshot', '-r', subvolume, snapshot]))) continue;
+    if (!(await tryBtrfs(['subvolume', 'snapshot', '-r', subvolume, snapshot]))) continue;
     const others = await run('find', [one.view, '-inum', String(otherSubvolumeInode), '-print', '-quit']);
     if (others.length > 0) await thaw([one]);
     else frozen.push(one);
@@ -47,7 +47,7 @@ export async function thaw(frozen: readonly Frozen[]): Promise<void> {
 }
 
 /** Runs btrfs(8). Returns false if it is not installed or refuses: the directory is read file by file then, and the backup names what changed meanwhile. */
-async function isDone(args: readonly string[]): Promise<boolean> {
+async function tryBtrfs(args: readonly string[]): Promise<boolean> {
   try {
     await run('btrfs', args);
     return true;

@@ -1,4 +1,4 @@
-// Gives restored files their holes back. restic does that by itself from version 0.15 on.
+// Makes restored files sparse again. restic 0.15 and later does this itself.
 import { closeSync, fchmodSync, fstatSync, lstatSync, mkdtempSync, openSync, readdirSync, readSync, realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';

@@ -1,9 +1,9 @@
-// Notes in state/backup where backups went and how the last one ended, and judges that for `farm doctor`.
+// Records backup locations and the last result in state/backup, and checks them for `farm doctor`.
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { WireError } from '../base/errors.ts';
-import { fields, readJson, text, whole } from '../base/fields.ts';
-import { giveToOwner } from '../base/owner.ts';
+import { fields, readJson, text, integer } from '../base/fields.ts';
+import { chownToDirectoryOwner } from '../base/owner.ts';
 import { allSharedDirectory, backupDirectory } from '../farm/config/directory.ts';
 import type { Finding } from '../farm/explain/finding.ts';
 import { privateTrees } from '../farm/roots/private-directories.ts';
@@ -15,8 +15,8 @@ interface LastBackup {
   readonly to: string;
 }
 
-/** The timer of `farm unit --backup` makes a backup each day. Two that are missing are trouble. */
-const oldAfter = 2.5 * 86_400_000;
+/** The timer of `farm unit --backup` runs daily; warn after two missed backups. */
+const maxBackupAgeMs = 2.5 * 86_400_000;
 
 function lastFile(directory: string): string {
   return join(backupDirectory(directory), 'last');
@@ -27,26 +27,25 @@ function incompleteFile(directory: string): string {
   return join(backupDirectory(directory), 'incomplete');
 }
 
-/** The file with the places that this farm has made backups in, one a line. */
+/** Lists the repositories this farm has used, one per line. */
 function placesFile(directory: string): string {
   return join(backupDirectory(directory), 'places');
 }
 
 export function writeNote(directory: string, path: string, note: string): void {
   writeFileSync(`${path}.new`, note, { mode: 0o600, flush: true });
-  giveToOwner(`${path}.new`, backupDirectory(directory));
+  chownToDirectoryOwner(`${path}.new`, backupDirectory(directory));
   renameSync(`${path}.new`, path);
 }
 
 /** Notes a backup. Only one that has all files counts as the last good one. */
-export function noteBackup(directory: string, last: LastBackup, isComplete: boolean): void {
-  writeNote(directory, placesFile(directory), [...new Set([...usedPlaces(directory), last.to])].join('\n'));
+export function recordBackup(directory: string, last: LastBackup, isComplete: boolean): void {
+  writeNote(directory, placesFile(directory), [...new Set([...usedRepositories(directory), last.to])].join('\n'));
   writeNote(directory, isComplete ? lastFile(directory) : incompleteFile(directory), JSON.stringify(last));
   if (isComplete) rmSync(incompleteFile(directory), { force: true });
 }
 
-/** Returns the places in which this farm has made backups. */
-export function usedPlaces(directory: string): readonly string[] {
+export function usedRepositories(directory: string): readonly string[] {
   const places = existsSync(placesFile(directory)) ? readFileSync(placesFile(directory), 'utf8').split('\n') : [];
   const last = lastBackup(directory);
   return last === undefined ? places : [...places, last.to];
@@ -57,15 +56,15 @@ function lastBackup(directory: string): LastBackup | undefined {
   try {
     return readJson(readFileSync(lastFile(directory), 'utf8'), (value) => {
       const from = fields(value, 'the last backup');
-      return { id: text(from, 'id'), time: whole(from, 'time'), to: text(from, 'to') };
+      return { id: text(from, 'id'), time: integer(from, 'time'), to: text(from, 'to') };
     });
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    return undefined; // as if there were none: the next backup writes the file anew
+    return undefined; // treat as missing: the next backup rewrites the file
   }
 }
 
-/** Returns what `farm doctor` says of backups: nothing as long as a farm has nothing that could be lost. */
+/** Returns the `farm doctor` findings for backups; none while the farm has no data to lose. */
 export function backupFindings(directory: string, now: number): readonly Finding[] {
   const check = 'backup';
   const last = lastBackup(directory);
@@ -79,6 +78,6 @@ export function backupFindings(directory: string, now: number): readonly Finding
   }
   const days = Math.floor((now - last.time) / 86_400_000);
   const says = `the last good one was made ${new Date(last.time).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
-  if (now - last.time <= oldAfter) return [{ check, state: 'ok', says }];
+  if (now - last.time <= maxBackupAgeMs) return [{ check, state: 'ok', says }];
   return [{ check, state: 'warn', says: `${says}, ${days} days ago`, remedy: 'journalctl -u farm-backup says why; then run: farm backup' }];
 }

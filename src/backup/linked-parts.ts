@@ -18,7 +18,7 @@ type Layout = Pick<Farm, 'directory' | 'profiles'>;
 
 /** The directories of a farm that may be elsewhere, besides the shared paths. */
 const movable = /^(batch|state|state\/private(\/[^/]+)?|(images|overlays|shared|uploads)(\/[^/]+)?)$/;
-/** The directories whose entries are looked at, besides those above the shared paths. */
+/** Directories searched for symlinks, in addition to the ancestors of shared paths. */
 const searched: readonly string[] = ['images', 'overlays', 'shared', 'state', 'state/private', 'uploads'];
 
 /** Returns true if `path` is `directory` or lies below it. No symlink is resolved. */
@@ -26,7 +26,7 @@ export function isWithin(path: string, directory: string): boolean {
   return path === directory || path.startsWith(join(directory, '/'));
 }
 
-/** Returns the shared paths from the farm's directory, without those that lie in another one. */
+/** Returns the farm-relative shared paths, excluding nested ones. */
 export function outerSharedPaths({ profiles }: Layout): readonly string[] {
   const paths = [...new Set(profiles.flatMap(({ shared }) => shared.map(({ path }) => join('shared', path))))];
   return paths.filter((path) => !paths.some((other) => isWithin(dirname(path), other)));

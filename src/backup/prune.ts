@@ -1,4 +1,4 @@
-// Removes old backups, as `keep` of farm.yaml says, and the data that no other backup has.
+// Removes old backups according to `keep` in farm.yaml, and prunes unreferenced data.
 import type { KeepRules } from '../farm/config/backup-setting.ts';
 import { backupsIn, filesTag, snapshots } from './repository.ts';
 import { type Repository, restic } from './restic.ts';
@@ -10,7 +10,7 @@ export async function prune(repository: Repository, farm: string, rules: KeepRul
   const backups = retained(backupsIn(all), rules, Date.now());
   const expired = backupsIn(all).filter(({ id }) => !backups.some((kept) => kept.id === id));
   const last = backups.at(-1)?.time ?? 0;
-  // Files without a backup are those of a removed one, or of one that was interrupted. The latest are kept: the next backup goes on from there.
+  // Orphaned files snapshots come from removed or interrupted backups. The latest are kept so the next backup can resume.
   const isOrphan = (id: string): boolean => !backups.some(({ files }) => files !== undefined && id.startsWith(files));
   const orphans = all.filter(({ id, tags, time }) => tags.includes(filesTag) && time < last && isOrphan(id));
   // Backups go first, so that an interruption leaves none without its files.

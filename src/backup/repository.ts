@@ -1,31 +1,30 @@
-// Finds the place of a farm's backups, makes it with its password, and lists the backups there.
+// Locates and initializes a farm's restic repository, and lists its backups.
 import { randomBytes } from 'node:crypto';
 import { existsSync, realpathSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { FarmError } from '../base/errors.ts';
-import { type Fields, fields, list, perhaps, readJson, text, texts } from '../base/fields.ts';
-import { giveToOwner } from '../base/owner.ts';
+import { type Fields, fields, list, optionalField, readJson, text, texts } from '../base/fields.ts';
+import { chownToDirectoryOwner } from '../base/owner.ts';
 import { backupDirectory } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
 import { isWithin } from './linked-parts.ts';
 import { isMissing, type Repository, restic } from './restic.ts';
 
-/** The beginning of a place that is no directory of this machine: the backends of restic. */
+/** Prefixes of restic's remote backends. */
 const remote = /^(sftp|rest|s3|b2|azure|gs|swift|rclone):/;
-/** A place as scp and rsync write it: `HOST:DIR` or `USER@HOST:DIR`. As for them, a colon before the first slash makes a place remote. */
-const byScp = /^([^/:]+@)?\w[\w.-]*:(?!:|\/\/)/;
+/** scp syntax: `HOST:DIR` or `USER@HOST:DIR`. A colon before the first slash means remote. */
+const scpLocation = /^([^/:]+@)?\w[\w.-]*:(?!:|\/\/)/;
 /** Other ways to name another machine, which restic does not know: URLs, modules of an rsync daemon, and Windows shares. */
 const otherRemote = /^([^/]*:|\\\\)/;
 
-/** A backup has two snapshots of restic: `files` of what all nodes share, and then the moment of the farm's own state, which completes the backup. */
-export const momentTag = 'farm';
+/** A backup is two restic snapshots: the shared files, then the farm's state, which completes it. */
+export const stateSnapshotTag = 'farm';
 export const filesTag = 'farm-files';
 /** Tag of a moment whose backup lacks files. */
 export const incompleteTag = 'farm-incomplete';
-/** A moment has a further tag, which names the snapshot with its files. */
+/** Prefix of the tag linking a state snapshot to its files snapshot. */
 const filesOfPrefix = 'files-';
 
-/** A snapshot of restic. */
 export interface Snapshot {
   readonly id: string;
   /** Time of its beginning, in milliseconds since the epoch. */
@@ -42,11 +41,11 @@ export interface Backup extends Snapshot {
   readonly isComplete: boolean;
 }
 
-/** Returns the place `to` in the form of restic. Directories are relative to `from`. Throws `backup.place`. */
+/** Converts `to` to a restic location. Directories are relative to `from`. Throws `backup.place`. */
 export function locationOf(to: string, from: string): string {
   if (remote.test(to)) return to;
   if (to.startsWith('local:')) return `local:${resolve(from, to.slice('local:'.length))}`;
-  if (byScp.test(to)) return `sftp:${to}`;
+  if (scpLocation.test(to)) return `sftp:${to}`;
   const [, server] = /^\/(\/[^/]+)/.exec(to) ?? [];
   if (otherRemote.test(to) || (server !== undefined && !existsSync(server))) {
     const hint = 'write sftp:USER@HOST:/DIR, or mount the share and name its directory; a local directory with a colon begins with ./';
@@ -55,12 +54,12 @@ export function locationOf(to: string, from: string): string {
   return `local:${resolve(from, to)}`;
 }
 
-/** Returns the place of a farm's backups: `to`, or the one in farm.yaml. Throws `backup.nowhere` and `backup.inside`. */
+/** Returns the repository at `to`, or the one in farm.yaml. Throws `backup.nowhere` and `backup.inside`. */
 export function repositoryOf({ directory, backup }: Pick<Farm, 'directory' | 'backup'>, to: string | undefined, passwordFile?: string): Repository {
-  const named = to === undefined ? backup.to : resolvedHere(to);
+  const named = to === undefined ? backup.to : resolveLocation(to);
   if (named === undefined) {
     const hint = 'farm backup --to DIR, or write `backup: { to: DIR }` in farm.yaml; best is another machine: sftp:USER@HOST:/DIR';
-    throw new FarmError('backup.nowhere', 'nobody has said where backups go', hint);
+    throw new FarmError('backup.nowhere', 'no backup destination is configured', hint);
   }
   const location = locationOf(named, directory);
   if (location.startsWith('local:') && isInside(location.slice('local:'.length), directory)) {
@@ -69,8 +68,8 @@ export function repositoryOf({ directory, backup }: Pick<Farm, 'directory' | 'ba
   return { location, passwordFile: passwordFile ?? backup.passwordFile, cache: join(backupDirectory(directory), 'cache') };
 }
 
-/** Makes a directory that a command names absolute; leaves other places as they are. */
-export function resolvedHere(to: string): string {
+/** Makes a local path absolute; leaves remote locations remote. */
+export function resolveLocation(to: string): string {
   return locationOf(to, process.cwd()).replace(/^local:/, '');
 }
 
@@ -87,17 +86,17 @@ function truePath(path: string): string {
 export function makePassword(path: string): boolean {
   if (existsSync(path)) return false;
   writeFileSync(path, `${randomBytes(18).toString('base64url')}\n`, { mode: 0o600, flag: 'wx' });
-  giveToOwner(path, dirname(path));
+  chownToDirectoryOwner(path, dirname(path));
   return true;
 }
 
-/** Returns the snapshots of a farm as `snapshots` does, and makes the place of the backups if there is none and `mayMake` allows it. */
-export async function openOrMake(repository: Repository, farm: string, mayMake: boolean, signal?: AbortSignal): Promise<readonly Snapshot[]> {
+/** Lists a farm's snapshots, initializing a missing repository if `mayCreate` is set. */
+export async function openOrInitRepository(repository: Repository, farm: string, mayCreate: boolean, signal?: AbortSignal): Promise<readonly Snapshot[]> {
   try {
     return await snapshots(repository, farm, signal);
   } catch (error) {
     if (!isMissing(error)) throw error;
-    if (!mayMake) {
+    if (!mayCreate) {
       const hint = 'mount its disk; to start over there, such as on a new disk, add --init';
       throw new FarmError('backup.missing', `there are no backups in ${repository.location}, but this farm has made some there`, hint, error);
     }
@@ -110,12 +109,12 @@ export async function openOrMake(repository: Repository, farm: string, mayMake: 
 export async function snapshots(repository: Repository, farm: string | undefined, signal?: AbortSignal): Promise<readonly Snapshot[]> {
   const { text: json } = await restic(repository, ['snapshots', '--json', '--no-lock', ...(farm === undefined ? [] : ['--host', farm])], { signal });
   const all = readJson(json, (value) => list(new Map([['snapshots', value]]), 'snapshots', Number.POSITIVE_INFINITY, readSnapshot));
-  return all.filter(({ tags }) => tags.includes(momentTag) || tags.includes(filesTag)).sort((one, other) => one.time - other.time);
+  return all.filter(({ tags }) => tags.includes(stateSnapshotTag) || tags.includes(filesTag)).sort((one, other) => one.time - other.time);
 }
 
 function readSnapshot(value: unknown): Snapshot {
   const from: Fields = fields(value, 'a snapshot');
-  const tags = perhaps(from, 'tags', (all, name) => texts(all, name, Number.POSITIVE_INFINITY)) ?? [];
+  const tags = optionalField(from, 'tags', (all, name) => texts(all, name, Number.POSITIVE_INFINITY)) ?? [];
   return { id: text(from, 'id'), time: Date.parse(text(from, 'time')), farm: text(from, 'hostname'), tags };
 }
 
@@ -126,7 +125,7 @@ export function filesOfTag(snapshot: string): string {
 /** Returns the finished backups among all snapshots, the oldest first. */
 export function backupsIn(all: readonly Snapshot[]): readonly Backup[] {
   return all
-    .filter(({ tags }) => tags.includes(momentTag))
+    .filter(({ tags }) => tags.includes(stateSnapshotTag))
     .map((snapshot) => ({
       ...snapshot,
       isComplete: !snapshot.tags.includes(incompleteTag),

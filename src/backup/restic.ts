@@ -7,52 +7,48 @@ import { shellProgram } from '../base/shell.ts';
 import bindMounts from '../helpers/bind-mounts.sh' with { type: 'text' };
 import type { Frozen } from './frozen-paths.ts';
 
-/** A place where backups are stored, and what opens it. */
+/** A restic repository and its credentials. */
 export interface Repository {
-  /** The place as restic names it: `local:/mnt/backup`, `sftp:backup@nas:/srv/lab`. */
+  /** In restic syntax: `local:/mnt/backup`, `sftp:backup@nas:/srv/lab`. */
   readonly location: string;
   /** The file with the password; undefined if the environment tells restic the password. */
   readonly passwordFile: string | undefined;
-  /** Directory in which restic keeps what it has read of the repository's indexes; undefined for the user's own. */
+  /** restic's index cache directory; undefined for the user's default. */
   readonly cache: string | undefined;
 }
 
 interface ResticOptions {
   readonly cwd?: string;
-  /** Directories that restic sees as they are elsewhere. */
+  /** Directories that restic reads from their snapshots. */
   readonly frozen?: readonly Frozen[];
   readonly signal?: AbortSignal | undefined;
-  /** Gets each line that is no message for `told`. */
+  /** Receives each line not passed to `onMessage`. */
   readonly said?: (line: string) => void;
   /** Gets each JSON object that restic prints, one a line. */
   readonly told?: (message: Fields) => void;
 }
 
-/** A failure that concerns some files only: the exit status, or what restic says then. */
+/** Identifies a partial failure by exit status or stderr. */
 interface Tolerated {
   readonly status?: number;
   readonly complaint?: RegExp;
 }
 
-interface ResticEnd {
+interface ResticResult {
   readonly status: number;
-  /** The lines of stdout that `told` and `said` did not get. */
+  /** Stdout not consumed by a callback. */
   readonly text: string;
-  /** The lines of stderr. */
   readonly complaints: readonly string[];
 }
 
-/** Most lines of stderr that are kept: a damaged repository can complain of every file. */
-const complaintsMost = 100_000;
+/** A damaged repository can produce an error for every file. */
+const maxStderrLines = 100_000;
 
-/** restic ends with this status if it stored everything but some files that it could not read. */
-export const someUnread = 3;
+/** restic's exit status when some files were unreadable. */
+export const incompleteExitStatus = 3;
 
-/**
- * Runs a command of restic to its end. `tolerated` tells failures apart that leave a result. Throws `FarmError` `backup.*`, or the signal's reason. A lock that
- * a dead process has left is removed; `backup.locked` means a process that lives.
- */
-export async function restic(repository: Repository, args: readonly string[], options: ResticOptions = {}, tolerated: Tolerated = {}): Promise<ResticEnd> {
+/** Runs a restic command, accepting `tolerated` failures. Throws `FarmError` `backup.*`, or the signal's reason. Stale locks are removed; `backup.locked` means a live holder. */
+export async function restic(repository: Repository, args: readonly string[], options: ResticOptions = {}, tolerated: Tolerated = {}): Promise<ResticResult> {
   try {
     return await runRestic(repository, args, options, tolerated);
   } catch (error) {
@@ -65,9 +61,9 @@ export async function restic(repository: Repository, args: readonly string[], op
 async function runRestic(
   { location, passwordFile, cache }: Repository,
   args: readonly string[],
-  { cwd, frozen = [], signal, told, said }: ResticOptions,
+  { cwd, frozen = [], signal, told: onMessage, said: onLine }: ResticOptions,
   tolerated: Tolerated,
-): Promise<ResticEnd> {
+): Promise<ResticResult> {
   const { RESTIC_PASSWORD, RESTIC_PASSWORD_COMMAND, RESTIC_PASSWORD_FILE, ...others } = process.env;
   const given = { RESTIC_PASSWORD, RESTIC_PASSWORD_COMMAND, RESTIC_PASSWORD_FILE };
   const env = {
@@ -77,32 +73,32 @@ async function runRestic(
     RESTIC_REPOSITORY: location,
     RESTIC_PROGRESS_FPS: '4',
   };
-  // restic ends with this process, also if that is killed: a backup that goes on alone would store files of different moments.
-  const child = spawn('setpriv', ['--pdeathsig', 'INT', ...showing(frozen), 'restic', ...args], { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
+  // restic must die with this process: an orphaned backup would be inconsistent.
+  const child = spawn('setpriv', ['--pdeathsig', 'INT', ...bindMountPrefix(frozen), 'restic', ...args], { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
   const stop = (): void => void child.kill('SIGINT');
   signal?.addEventListener('abort', stop, { once: true });
   const text: string[] = [];
-  const complaints: string[] = [];
+  const stderrLines: string[] = [];
   const output = createInterface({ input: child.stdout });
   output.on('line', (line) => {
-    const message = told === undefined ? undefined : messageOf(line);
-    if (message !== undefined) told?.(message);
-    else if (said === undefined) text.push(line);
-    else said(line);
+    const message = onMessage === undefined ? undefined : messageOf(line);
+    if (message !== undefined) onMessage?.(message);
+    else if (onLine === undefined) text.push(line);
+    else onLine(line);
   });
-  createInterface({ input: child.stderr }).on('line', (line) => complaints.length < complaintsMost && complaints.push(line));
+  createInterface({ input: child.stderr }).on('line', (line) => stderrLines.length < maxStderrLines && stderrLines.push(line));
   const status = await new Promise<number>((resolve, reject) => {
     child.on('error', reject);
     child.on('close', (code) => resolve(code ?? -1));
   }).finally(() => signal?.removeEventListener('abort', stop));
   signal?.throwIfAborted();
-  const isTolerated = status === tolerated.status || complaints.some((line) => tolerated.complaint?.test(line) === true);
-  if (status !== 0 && !isTolerated) throw failure(location, complaints, args);
-  return { status, text: text.join('\n'), complaints };
+  const isTolerated = status === tolerated.status || stderrLines.some((line) => tolerated.complaint?.test(line) === true);
+  if (status !== 0 && !isTolerated) throw failure(location, stderrLines, args);
+  return { status, text: text.join('\n'), complaints: stderrLines };
 }
 
 /** Returns the beginning of a command line that runs a program in a mount namespace of its own, in which the frozen directories have their usual paths. */
-function showing(frozen: readonly Frozen[]): readonly string[] {
+function bindMountPrefix(frozen: readonly Frozen[]): readonly string[] {
   if (frozen.length === 0) return [];
   const pairs = frozen.flatMap(({ directory, view }) => [view, directory]);
   return ['unshare', '--mount', '--propagation', 'private', 'sh', '-c', shellProgram(bindMounts), 'sh', ...pairs, '--'];
@@ -117,7 +113,7 @@ function messageOf(line: string): Fields | undefined {
   }
 }
 
-/** The reasons that restic gives for a failure, each with the error that tells a user what to do. */
+/** Maps restic's error output to errors with hints. */
 const reasons: readonly (readonly [RegExp, (location: string, line: string) => FarmError])[] = [
   [/failed to execute restic/, () => new FarmError('backup.engine', 'restic, which stores the backups, is not installed', 'apt-get install restic')],
   [
@@ -141,7 +137,7 @@ const reasons: readonly (readonly [RegExp, (location: string, line: string) => F
   ],
   [
     /no space left|disk quota exceeded/i,
-    (location) => new FarmError('backup.full', `there is no room left in ${location}`, 'make room there, and run it again: what was stored already is used'),
+    (location) => new FarmError('backup.full', `there is no space left in ${location}`, 'free some space and run it again: data already stored is reused'),
   ],
   [
     /Is there a repository at|unable to open config file|repository does not exist/,
@@ -153,12 +149,12 @@ const reasons: readonly (readonly [RegExp, (location: string, line: string) => F
   ],
 ];
 
-function failure(location: string, complaints: readonly string[], args: readonly string[]): FarmError {
+function failure(location: string, stderrLines: readonly string[], args: readonly string[]): FarmError {
   for (const [pattern, make] of reasons) {
-    const line = complaints.find((complaint) => pattern.test(complaint));
+    const line = stderrLines.find((errorText) => pattern.test(errorText));
     if (line !== undefined) return make(location, line);
   }
-  const last = complaints.slice(-8).join('\n  ');
+  const last = stderrLines.slice(-8).join('\n  ');
   return new FarmError('backup.failed', `restic ${args[0]} has failed:\n  ${last}`, `the place of the backups is ${location}`);
 }
 

@@ -1,4 +1,4 @@
-// Restores a farm from its backups: the whole, what one node has written, or one path.
+// Restores a whole farm, one node's private tree, or one path.
 import { chownSync, existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { Clock } from '../base/clock.ts';
@@ -10,76 +10,76 @@ import { perlProgram } from '../base/perl.ts';
 import { run } from '../base/processes.ts';
 import { configFile, heldDirectory, privateDirectory, stateDirectory } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
-import { isHeld } from '../farm/roots/held-moment.ts';
+import { isHeld } from '../farm/roots/backup-hold.ts';
 import { installReplacement, removePrivate, replacementDirectory, wipePath } from '../farm/roots/private-directories.ts';
-import { byServerOrHere } from '../farm/roots/server-lock.ts';
+import { runOnServerOrLocally } from '../farm/roots/server-lock.ts';
 import removeDefaultAcl from '../helpers/remove-default-acl.pl' with { type: 'text' };
 import type { OnProgress } from '../image/progress.ts';
 import { xattrCalls } from '../tree/disk/xattr-calls.ts';
-import { skipNumbers } from '../tree/private/skip-numbers.ts';
-import { isOfFiles } from './back-up.ts';
-import { occupied, openAbove, openStage } from './destination.ts';
+import { skipIdsAfterRestore } from '../tree/private/skip-numbers.ts';
+import { isInFilesSnapshot } from './back-up.ts';
+import { pathExistsError, openExistingAncestor, openStage } from './destination.ts';
 import { digHoles } from './holes.ts';
 import type { Backup } from './repository.ts';
 import { type Repository, restic } from './restic.ts';
-import { placeHeld, prepareState } from './restored-state.ts';
+import { installHeldFiles, prepareState } from './restored-state.ts';
 
-export interface RestoreTerms {
+export interface RestoreSettings {
   readonly repository: Repository;
   readonly backup: Backup;
   readonly onProgress: OnProgress;
   readonly signal?: AbortSignal;
 }
 
-/** Directory in which files are until all are there. One that was left by an interrupted restore is removed. */
-const unfinished = '.farm-restore';
+/** Staging directory. Leftovers of an interrupted restore are removed. */
+const stagingName = '.farm-restore';
 
-/** Restores the whole farm into `to`, which must be empty or missing. Returns a sentence for each thing that is damaged in the backup, and left out. */
-export async function restoreFarm(terms: RestoreTerms, to: string): Promise<readonly string[]> {
+/** Restores the whole farm into `to`, which must be empty or missing. Returns a message per damaged item skipped. */
+export async function restoreFarm(options: RestoreSettings, to: string): Promise<readonly string[]> {
   makeDirectory(to);
-  if (readdirSync(to).some((name) => name !== unfinished && name !== 'lost+found')) {
+  if (readdirSync(to).some((name) => name !== stagingName && name !== 'lost+found')) {
     throw new FarmError('restore.there', `${to} is not empty`, 'name an empty or new directory, or say what to restore of this farm: farm restore --help');
   }
-  const stage = join(to, unfinished);
+  const stage = join(to, stagingName);
   rmSync(stage, { recursive: true, force: true });
   mkdirSync(stage, { mode: 0o700 });
   try {
-    return await restoreFarmThrough(terms, stage, to);
+    return await restoreFarmThrough(options, stage, to);
   } finally {
     rmSync(stage, { recursive: true, force: true });
   }
 }
 
-async function restoreFarmThrough(terms: RestoreTerms, stage: string, to: string): Promise<readonly string[]> {
-  const { backup } = terms;
-  const faults: string[] = [];
-  if (backup.files !== undefined) faults.push(...(await unpack(terms, backup.files, { stage, to }, 'restore images and shared files')));
-  faults.push(...(await unpack(terms, backup.id, { stage, to }, 'restore what nodes have written')));
-  terms.onProgress('make the state ready');
-  faults.push(...(await prepareState(stage)));
+async function restoreFarmThrough(options: RestoreSettings, stage: string, to: string): Promise<readonly string[]> {
+  const { backup } = options;
+  const errors: string[] = [];
+  if (backup.files !== undefined) errors.push(...(await unpack(options, backup.files, { stage, to }, 'restore images and shared files')));
+  errors.push(...(await unpack(options, backup.id, { stage, to }, 'restore what nodes have written')));
+  options.onProgress('make the state ready');
+  errors.push(...(await prepareState(stage)));
   const { uid, gid } = statSync(stateDirectory(stage));
   chownSync(to, uid, gid); // the user that runs the server
   // farm.yaml comes last, because without it no command takes the directory for a farm.
   for (const name of readdirSync(stage).sort((one, other) => Number(one === configFile) - Number(other === configFile)))
     renameSync(join(stage, name), join(to, name));
-  return faults;
+  return errors;
 }
 
-/** Restores one path of the farm's directory as `to`, where nothing may be. At its own place, missing directories above it come from the backup too. */
-export async function restorePath(terms: RestoreTerms, farm: Pick<Farm, 'directory' | 'profiles'>, path: string, to: string): Promise<readonly string[]> {
-  const snapshot = isOfFiles(path) ? terms.backup.files : terms.backup.id;
-  if (snapshot === undefined) throw absent(terms.backup, path);
-  const { parent, missing } = openAbove(farm, to, to !== join(farm.directory, path));
+/** Restores one path as `to`, which must not exist. An in-place restore also restores missing parents. */
+export async function restorePath(options: RestoreSettings, farm: Pick<Farm, 'directory' | 'profiles'>, path: string, to: string): Promise<readonly string[]> {
+  const snapshot = isInFilesSnapshot(path) ? options.backup.files : options.backup.id;
+  if (snapshot === undefined) throw absent(options.backup, path);
+  const { parent, missing } = openExistingAncestor(farm, to, to !== join(farm.directory, path));
   try {
-    const stage = openStage(parent, `${unfinished}-`);
+    const stage = openStage(parent, `${stagingName}-`);
     try {
-      const faults = await unpack(terms, snapshot, { stage: stage.path, to }, `restore ${path}`, [path]);
-      if (!isThere(join(stage.path, path))) throw absent(terms.backup, path);
+      const errors = await unpack(options, snapshot, { stage: stage.path, to }, `restore ${path}`, [path]);
+      if (!entryExists(join(stage.path, path))) throw absent(options.backup, path);
       const [first = '', ...below] = missing;
       const up = below.map(() => '..');
-      if (isThere(join(parent.path, first))) throw occupied(join(to, ...up));
+      if (entryExists(join(parent.path, first))) throw pathExistsError(join(to, ...up));
       renameSync(join(stage.path, path, ...up), join(parent.path, first));
-      return faults;
+      return errors;
     } finally {
       stage.close();
     }
@@ -88,32 +88,32 @@ export async function restorePath(terms: RestoreTerms, farm: Pick<Farm, 'directo
   }
 }
 
-function isThere(path: string): boolean {
+function entryExists(path: string): boolean {
   return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
 }
 
-/** Restores what a node has written, in place of what it has written since. That stays unless the backup has a whole tree to replace it. */
-export async function restoreNode(terms: RestoreTerms, farm: string, node: string, clock: Clock): Promise<readonly string[]> {
+/** Restores a node's private tree. An existing tree is replaced only if the backup is intact. */
+export async function restoreNode(options: RestoreSettings, farm: string, node: string, clock: Clock): Promise<readonly string[]> {
   const to = privateDirectory(farm, node);
   // The stage is beside the tree, because state/private may be a file system of its own.
-  const stage = join(dirname(to), `${unfinished}-${node}`);
+  const stage = join(dirname(to), `${stagingName}-${node}`);
   makeOwnedDirectory(dirname(to), 0o700);
   rmSync(stage, { recursive: true, force: true });
   mkdirSync(stage, { mode: 0o700 });
   try {
     const wanted = [privateDirectory('', node), join(heldDirectory(''), 'private', node)];
-    const faults = await unpack(terms, terms.backup.id, { stage, to }, `restore what ${node} has written`, wanted);
-    if (faults.length > 0 && isThere(to)) {
+    const errors = await unpack(options, options.backup.id, { stage, to }, `restore what ${node} has written`, wanted);
+    if (errors.length > 0 && entryExists(to)) {
       const hint = `try an earlier backup with --at; to take what is left of this one, first run: farm private wipe ${node}`;
-      throw new FarmError('restore.damaged', `the backup is damaged, so ${node} keeps its present files: ${faults.length} cannot be restored`, hint);
+      throw new FarmError('restore.damaged', `the backup is damaged, so ${node} keeps its present files: ${errors.length} cannot be restored`, hint);
     }
-    if (!existsSync(heldDirectory(stage))) throw absent(terms.backup, `what ${node} has written`);
-    placeHeld(heldDirectory(stage), stateDirectory(stage));
-    await skipNumbers(privateDirectory(stage, node));
+    if (!existsSync(heldDirectory(stage))) throw absent(options.backup, `what ${node} has written`);
+    installHeldFiles(heldDirectory(stage), stateDirectory(stage));
+    await skipIdsAfterRestore(privateDirectory(stage, node));
     await run('sync', ['-f', stage]); // The new tree must be on disk before the old one is deleted.
-    terms.signal?.throwIfAborted();
+    options.signal?.throwIfAborted();
     await replaceTree(farm, node, stage, clock);
-    return faults;
+    return errors;
   } finally {
     rmSync(stage, { recursive: true, force: true });
   }
@@ -125,32 +125,28 @@ async function replaceTree(farm: string, node: string, stage: string, clock: Clo
   const replacement = replacementDirectory(farm, node);
   // A restore that was killed may have left a replacement.
   installReplacement(farm, node);
-  if (isThere(replacement)) renameSync(replacement, join(stage, 'superseded'));
+  if (entryExists(replacement)) renameSync(replacement, join(stage, 'superseded'));
   renameSync(privateDirectory(stage, node), replacement);
   const here = (): void => removePrivate(farm, node);
-  await byServerOrHere(farm, { path: wipePath, body: node, here, meanwhile: 'a private tree is being restored' }, clock);
+  await runOnServerOrLocally(farm, { path: wipePath, body: node, runLocally: here, busyMessage: 'a private tree is being restored' }, clock);
   // A server of 0.2.0 only wipes.
-  if (isThere(replacement)) renameSync(replacement, privateDirectory(farm, node));
+  if (entryExists(replacement)) renameSync(replacement, privateDirectory(farm, node));
 }
 
 function absent({ time }: Backup, what: string): FarmError {
   return new FarmError('restore.absent', `the backup of ${timeText(time)} does not have ${what}`, 'see the others: farm backup list');
 }
 
-/** Writes a time as people read it and `--at` takes it. */
+/** Formats a time for display and for `--at`. */
 export function timeText(time: number): string {
   return new Date(time).toISOString().slice(0, 19).replace('T', ' ');
 }
 
-/** Matches the error of restic for a file for which the disk has no room. */
-const noRoom = /: (no space left on device|disk quota exceeded)/i;
+const noSpacePattern = /: (no space left on device|disk quota exceeded)/i;
 
-/**
- * Writes the files of a snapshot into `stage`, all or those below `paths`; they are meant for `to`. Returns a sentence for each file that is damaged.
- * Throws `restore.full`.
- */
+/** Extracts a snapshot, or only `paths`, into `stage`; `to` is the final destination. Returns a message per damaged file. Throws `restore.full`. */
 async function unpack(
-  { repository, onProgress, signal }: RestoreTerms,
+  { repository, onProgress, signal }: RestoreSettings,
   id: string,
   { stage, to }: { readonly stage: string; readonly to: string },
   step: string,
@@ -160,21 +156,21 @@ async function unpack(
   // Otherwise files without an ACL would come back with that of the directory above the stage.
   await run('perl', ['-e', perlProgram(removeDefaultAcl), '--', xattrCalls.remove, stage]);
   const included = paths.flatMap((path) => ['--include', `/${path.replace(/^\//, '').replace(/[\\*?[]/g, '\\$&')}`]);
-  const full = new FarmError('restore.full', `there is no room left on the disk of ${to}; nothing has changed`, 'make room there, and run it again');
+  const full = new FarmError('restore.full', `there is no space left on the disk of ${to}; nothing has changed`, 'free some space and run it again');
   const { text: help } = await restic(repository, ['restore', '--help'], { signal });
   const keepsHoles = help.includes('--sparse');
   const args = ['restore', id, '--json', '--target', stage, ...(keepsHoles ? ['--sparse'] : []), ...included];
   const { complaints } = await restic(repository, args, { signal }, { complaint: /There were \d+ errors/ }).catch((error: unknown) => {
     throw error instanceof FarmError && error.code === 'backup.full' ? full : error;
   });
-  if (complaints.some((line) => noRoom.test(line))) throw full;
+  if (complaints.some((line) => noSpacePattern.test(line))) throw full;
   if (!keepsHoles) await digHoles(stage, signal);
-  const faults = new Map(complaints.flatMap((line) => faultIn(line)));
-  return [...faults].map(([path, why]) => `${path.replace(stage, '')}: ${why}`);
+  const errors = new Map(complaints.flatMap((line) => parseFileError(line)));
+  return [...errors].map(([path, why]) => `${path.replace(stage, '')}: ${why}`);
 }
 
-/** Reads the path and the reason of a complaint about one file. Versions of restic differ in the form. */
-function faultIn(line: string): readonly (readonly [path: string, why: string])[] {
+/** Parses a per-file error, whose format depends on the restic version. */
+function parseFileError(line: string): readonly (readonly [path: string, why: string])[] {
   const [, path, why] = /^ignoring error for (.*?): (.*)$/.exec(line) ?? [];
   if (path !== undefined && why !== undefined) return /^UtimesNano|^Lchown|^lchown/.test(why) ? [] : [[path, why]];
   try {
@@ -189,6 +185,6 @@ function faultIn(line: string): readonly (readonly [path: string, why: string])[
 }
 
 /** Returns where a path goes: `to` itself, or a new entry of it if that is a directory. */
-export function placeFor(path: string, to: string): string {
+export function restoreDestination(path: string, to: string): string {
   return existsSync(to) && statSync(to).isDirectory() ? join(to, basename(path)) : to;
 }

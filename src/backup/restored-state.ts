@@ -1,39 +1,39 @@
 // Makes the state of a restored farm ready for its server, and for nodes that still run.
 import { lstatSync, readdirSync, renameSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { sentence } from '../base/errors.ts';
+import { errorMessage } from '../base/errors.ts';
 import { listDirectory } from '../base/list-directory.ts';
 import { allSharedDirectory, backupDirectory, heldDirectory, privateDirectory, stateDirectory } from '../farm/config/directory.ts';
 import { privateTrees } from '../farm/roots/private-directories.ts';
 import { type Identity, identityOf } from '../tree/disk/object.ts';
 import { renumber } from '../tree/disk/renumber.ts';
-import { skipNumbers } from '../tree/private/skip-numbers.ts';
+import { skipIdsAfterRestore } from '../tree/private/skip-numbers.ts';
 import { seenFile } from './back-up.ts';
-import { readSeen } from './seen-files.ts';
+import { readInventory } from './file-inventory.ts';
 
-/** Prepares the state in `farm`, which nobody serves yet. Returns a sentence for each part that is damaged; the others are ready. */
+/** Prepares the state in `farm` before a server starts. Returns a message per damaged part. */
 export async function prepareState(farm: string): Promise<readonly string[]> {
-  placeHeld(heldDirectory(farm), stateDirectory(farm));
-  const faults: string[] = [];
+  installHeldFiles(heldDirectory(farm), stateDirectory(farm));
+  const errors: string[] = [];
   for (const node of privateTrees(farm)) {
-    await skipNumbers(privateDirectory(farm, node)).catch((error: unknown) => faults.push(`what ${node} has written: ${sentence(error)}`));
+    await skipIdsAfterRestore(privateDirectory(farm, node)).catch((error: unknown) => errors.push(`what ${node} has written: ${errorMessage(error)}`));
   }
   const numbers = join(stateDirectory(farm), 'shared');
   for (const name of listDirectory(numbers)) {
     const path = decodeURIComponent(name);
-    await renumber(join(numbers, name), identitiesOf(farm, path)).catch((error: unknown) => faults.push(`the file handles of /${path}: ${sentence(error)}`));
+    await renumber(join(numbers, name), identitiesOf(farm, path)).catch((error: unknown) => errors.push(`the file handles of /${path}: ${errorMessage(error)}`));
   }
   rmSync(heldDirectory(farm), { recursive: true, force: true });
   rmSync(join(backupDirectory(farm), seenFile), { force: true });
-  return faults;
+  return errors;
 }
 
-/** Puts the files of the backup's moment in their places, and cuts off what was written to them after it. Their names end with their sizes. */
-export function placeHeld(held: string, state: string): void {
+/** Moves held files into place and truncates each to its size at backup time, which is its name's suffix. */
+export function installHeldFiles(held: string, state: string): void {
   for (const entry of readdirSync(held, { withFileTypes: true })) {
     const from = join(held, entry.name);
     if (entry.isDirectory()) {
-      placeHeld(from, join(state, entry.name));
+      installHeldFiles(from, join(state, entry.name));
       continue;
     }
     const [, name = '', size = ''] = /^(.*)\.(\d+)$/.exec(entry.name) ?? [];
@@ -42,11 +42,11 @@ export function placeHeld(held: string, state: string): void {
   }
 }
 
-/** Returns the present identities of the objects in a shared path, by those that they had when the backup was made. */
+/** Maps backup-time identities of a shared path's objects to their current ones. */
 function identitiesOf(farm: string, path: string): ReadonlyMap<Identity, Identity> {
   const identities = new Map<Identity, Identity>();
   const top = Buffer.from(`${allSharedDirectory(farm)}/`);
-  for (const { path: at, identity } of readSeen(join(backupDirectory(farm), seenFile))) {
+  for (const { path: at, identity } of readInventory(join(backupDirectory(farm), seenFile))) {
     if (at !== path && !at.startsWith(`${path}/`)) continue;
     const stat = lstatSync(Buffer.concat([top, Buffer.from(at, 'latin1')]), { bigint: true, throwIfNoEntry: false });
     if (stat !== undefined) identities.set(identity, identityOf(stat));

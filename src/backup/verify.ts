@@ -16,11 +16,11 @@ export interface Verdict {
   /** Number of snapshots that were read. */
   readonly snapshots: number;
   readonly files: readonly DamagedFile[];
-  /** What else restic complains of, in its words; empty if all is well. */
+  /** Other restic errors, verbatim. */
   readonly complaints: readonly string[];
 }
 
-/** Names of damaged files of the store, as the versions of restic print them. */
+/** Matches damaged pack ids in the output of different restic versions. */
 const packs = /\b(?:want|pack)\s+([0-9a-f]{64})\b/gi;
 
 /** The last line of restic about any damage. */
@@ -29,18 +29,18 @@ const damaged = /repository contains errors/;
 export async function verify(repository: Repository, onProgress: OnProgress, signal?: AbortSignal): Promise<Verdict> {
   const all = await snapshots(repository, undefined, signal);
   onProgress('read everything that is stored');
-  const said = (line: string): void => {
+  const onLine = (line: string): void => {
     const [, percent] = /(\d+\.\d+)%.*packs/.exec(line) ?? [];
     if (percent !== undefined) onProgress('read everything that is stored', undefined, Number(percent) / 100);
   };
-  const { complaints } = await restic(repository, ['check', '--read-data'], { signal, said }, { complaint: damaged });
-  const about = complaints.filter((line) => !damaged.test(line) && !/retrying after/.test(line));
+  const { complaints: errors } = await restic(repository, ['check', '--read-data'], { signal, said: onLine }, { complaint: damaged });
+  const about = errors.filter((line) => !damaged.test(line) && !/retrying after/.test(line));
   const names = new Set(about.flatMap((line) => [...line.matchAll(packs)].map(([, name = '']) => name)));
   const files = names.size === 0 ? [] : await filesIn(repository, [...names], all, signal);
   return { snapshots: all.length, files, complaints: about };
 }
 
-/** Returns the files that have a part of their content in one of these files of the store. */
+/** Returns the files with data in these packs. */
 async function filesIn(repository: Repository, names: readonly string[], all: readonly Snapshot[], signal?: AbortSignal): Promise<readonly DamagedFile[]> {
   const { text: answer } = await restic(repository, ['find', '--json', '--pack', ...names], { signal });
   const json = answer.split('\n').findLast((line) => line.startsWith('[')) ?? '[]';

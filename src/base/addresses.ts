@@ -23,7 +23,7 @@ export const ipv4Broadcast: Ipv4 = '255.255.255.255' as Ipv4;
 
 /** Reads dotted decimal; undefined for anything else. `010.1.1.1` is refused: some read it as octal. */
 export function parseIpv4(text: string): Ipv4 | undefined {
-  // Read character by character, because every datagram asks for this.
+  // Parsed by hand for speed: this runs for every datagram.
   let dots = 0;
   let digits = 0;
   let part = 0;
@@ -43,7 +43,7 @@ export function parseIpv4(text: string): Ipv4 | undefined {
   return dots === 3 && digits > 0 ? (text as Ipv4) : undefined;
 }
 
-/** Reads dotted decimal that a person wrote. Throws `FarmError` `address.ipv4` for anything else. */
+/** Parses user input in dotted decimal. Throws `FarmError` `address.ipv4`. */
 export function ipv4(text: string): Ipv4 {
   const address = parseIpv4(text);
   if (address === undefined) {
@@ -112,10 +112,7 @@ export function broadcastAddress(cidr: Cidr): Ipv4 {
   return ipv4FromNumber((ipv4Number(cidr.address) | ~prefixMask(cidr.prefix)) >>> 0);
 }
 
-/**
- * Returns true for an address that ends in .0 or .255 inside a network wider than /24. Machines may have it, but some clients take it for the address of a
- * network or for a broadcast, and refuse it.
- */
+/** Returns true for a .0 or .255 address in a network wider than /24. It is valid, but some clients reject it as a network or broadcast address. */
 export function looksReserved({ prefix }: Pick<Cidr, 'prefix'>, address: number): boolean {
   const last = address & 0xff;
   return prefix < 24 && (last === 0 || last === 0xff);
@@ -139,13 +136,13 @@ export function parseMac(text: string): Mac | undefined {
     .toLowerCase()
     .split(/[:.-]|\s+/);
   const groups = all.length === 7 && all[0] === '01' ? all.slice(1) : all;
-  const shape = macGroups[groups.length];
-  if (shape === undefined || !groups.every((group) => shape.test(group))) return undefined;
+  const groupPattern = macGroups[groups.length];
+  if (groupPattern === undefined || !groups.every((group) => groupPattern.test(group))) return undefined;
   const digits = groups.length === 6 ? groups.map((pair) => pair.padStart(2, '0')) : groups;
   return digits.join('').replace(/..(?=.)/g, '$&:') as Mac;
 }
 
-/** Reads a MAC address that a person wrote. Throws `FarmError` `address.mac`, also for addresses that no single card can have. */
+/** Parses a MAC address from user input. Throws `FarmError` `address.mac`, also for zero and multicast addresses. */
 export function mac(text: string): Mac {
   const address = parseMac(text);
   if (address === undefined) {
@@ -159,7 +156,7 @@ export function mac(text: string): Mac {
     throw new FarmError(
       'address.mac',
       `${address} cannot be a machine's MAC address`,
-      'zero, broadcast and multicast addresses belong to no card; read the one on its label or in its boot screen',
+      'a NIC cannot have a zero, broadcast or multicast address; check its label or boot screen',
     );
   }
   return address;

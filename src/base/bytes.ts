@@ -43,7 +43,6 @@ export class ByteReader {
     return this.bytes.readInt32BE(this.claim(4));
   }
 
-  /** Reads 64 bits, exactly. */
   u64(): bigint {
     return this.bytes.readBigUInt64BE(this.claim(8));
   }
@@ -67,7 +66,7 @@ export class ByteReader {
 /** Appends to a buffer that doubles as it fills. */
 export class ByteWriter {
   private buffer: Buffer;
-  /** View of the buffer's bytes: the compiler turns its setters into one instruction each, while those of Buffer are calls. */
+  /** DataView setters compile to one instruction each, whereas Buffer's are function calls. */
   private view: DataView;
   length = 0;
 
@@ -100,7 +99,7 @@ export class ByteWriter {
   }
 
   u32(value: number): void {
-    if (value >>> 0 !== value) throw new RangeError(`${value} is no unsigned 32-bit number`);
+    if (value >>> 0 !== value) throw new RangeError(`${value} is not an unsigned 32-bit number`);
     const at = this.grow(4);
     this.view.setUint32(at, value);
   }

@@ -1,7 +1,7 @@
-// The interface through which rules get the time, so that tests can give them their own.
+// Time source that tests can replace.
 
 export interface Clock {
-  /** Returns milliseconds since the epoch; the clock may be set back or forth. */
+  /** Returns milliseconds since the epoch. Not monotonic. */
   now(): number;
 }
 

@@ -1,11 +1,10 @@
-// Makes two connected streams, of which each reads what is written to the other.
-// Node.js 18, which some nodes have, lacks stream.duplexPair().
+// Polyfill of stream.duplexPair() for nodes that run Node.js 18.
 import { Duplex } from 'node:stream';
 
 class Side extends Duplex {
   private other: Side | undefined;
-  /** Called when the other side asks for more data: confirms the last write. */
-  private taken: (() => void) | undefined;
+  /** Completes the peer's last write; called when this side is read again. */
+  private pendingWriteCallback: (() => void) | undefined;
 
   constructor() {
     super({ allowHalfOpen: true });
@@ -19,9 +18,9 @@ class Side extends Duplex {
   }
 
   override _read(): void {
-    const { taken } = this;
-    this.taken = undefined;
-    taken?.();
+    const { pendingWriteCallback } = this;
+    this.pendingWriteCallback = undefined;
+    pendingWriteCallback?.();
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: () => void): void {
@@ -29,7 +28,7 @@ class Side extends Duplex {
     if (other === undefined || other.destroyed) done();
     else if (chunk.length === 0) process.nextTick(done);
     else {
-      other.taken = done;
+      other.pendingWriteCallback = done;
       other.push(chunk);
     }
   }

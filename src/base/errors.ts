@@ -1,8 +1,8 @@
-// The two kinds of error that farm knows: wrong bytes from a remote, and trouble that an operator can mend.
+// farm's two error classes: protocol violations by a peer, and errors an operator can fix.
 
-/** Thrown if the bytes of a remote break its protocol. Servers count the datagram or call, drop it, and go on. */
+/** A peer violated the protocol. Servers count the datagram or call, drop it and continue. */
 export class WireError extends Error {
-  /** Name of the error, which never changes: `short`, `dhcp.cookie`. */
+  /** Stable error code: `short`, `dhcp.cookie`. */
   readonly code: string;
   /** Byte offset into the datagram or record at which reading failed. */
   readonly offset: number;
@@ -15,9 +15,9 @@ export class WireError extends Error {
   }
 }
 
-/** Trouble that the operator can mend: one sentence says what is wrong and where, another what to do. */
+/** An error the operator can fix. The message says what is wrong and where; the hint says what to do. */
 export class FarmError extends Error {
-  /** Name of the error, which never changes: `config.invalid`, `node.duplicate`, `port.taken`. */
+  /** Stable error code: `config.invalid`, `node.duplicate`, `port.taken`. */
   readonly code: string;
   /** Advice about what to do; printed on its own line. */
   readonly hint: string | undefined;
@@ -37,23 +37,23 @@ export function systemCode(error: unknown): string | undefined {
 }
 
 /** Returns the message of an error, whatever was thrown. */
-export function sentence(error: unknown): string {
+export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
 /** No such file; no such process; the cgroup was removed while its file was open. */
 const goneCodes: readonly (string | undefined)[] = ['ENOENT', 'ESRCH', 'ENODEV'];
 
-/** Returns undefined for an error that says that something is gone, and throws any other. For `catch` of a promise. */
-export function ifGone(error: unknown): undefined {
+/** Promise `catch` handler that ignores `goneCodes` and rethrows everything else. */
+export function ignoreGone(error: unknown): undefined {
   if (!goneCodes.includes(systemCode(error))) throw error;
 }
 
-/** Returns the result of `act`, or undefined if the thing that it works on is gone, as the files of a process that has just ended. */
-export function unlessGone<Value>(act: () => Value): Value | undefined {
+/** Returns the result of `action`, or undefined if its target no longer exists, e.g. the /proc files of an exited process. */
+export function unlessGone<Value>(action: () => Value): Value | undefined {
   try {
-    return act();
+    return action();
   } catch (error) {
-    return ifGone(error);
+    return ignoreGone(error);
   }
 }

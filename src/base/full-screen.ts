@@ -1,4 +1,4 @@
-// Gives a program the whole terminal: alternate screen, keys as they are pressed, redrawn lines. ECMA-48, xterm ctlseqs.
+// Full-screen terminal mode: alternate screen, raw key input and redrawing (ECMA-48, xterm ctlseqs).
 import type { ReadStream, WriteStream } from 'node:tty';
 
 const enter = '\u001b[?1049h\u001b[?25l\u001b[2J';
@@ -7,8 +7,7 @@ const home = '\u001b[H';
 const clearRest = '\u001b[K';
 const lineBreak = `${clearRest}\r\n`;
 
-/** Size of a terminal that does not tell its size. */
-const usual = { columns: 80, rows: 24 };
+const defaultSize = { columns: 80, rows: 24 };
 
 export interface FullScreen {
   readonly size: () => { readonly columns: number; readonly rows: number };
@@ -22,14 +21,14 @@ export interface FullScreen {
 export function openFullScreen(input: ReadStream, output: WriteStream, onKey: (key: string) => void, onResize: () => void): FullScreen {
   let open = true;
   const keys = (text: string) => {
-    for (const key of keysOf(text)) onKey(key);
+    for (const key of splitKeys(text)) onKey(key);
   };
   output.write(enter);
   if (input.isTTY) input.setRawMode(true);
   input.setEncoding('utf8').on('data', keys).resume();
   output.on('resize', onResize);
   return {
-    size: () => ({ columns: output.columns || usual.columns, rows: output.rows || usual.rows }),
+    size: () => ({ columns: output.columns || defaultSize.columns, rows: output.rows || defaultSize.rows }),
     draw(lines) {
       if (open) output.write(home + lines.join(lineBreak) + clearRest);
     },
@@ -44,8 +43,8 @@ export function openFullScreen(input: ReadStream, output: WriteStream, onKey: (k
   };
 }
 
-/** Cuts the bytes that a terminal sent into keys. Over ssh an escape sequence comes whole, perhaps with several keys together. */
-export function keysOf(text: string): readonly string[] {
+/** Splits terminal input into keys. Over ssh, escape sequences arrive intact, but several keys may arrive together. */
+export function splitKeys(text: string): readonly string[] {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: keys are control characters
   return text.match(/\u001b\[[0-9;]*[A-Za-z~]|\u001bO[A-Z]|[\s\S]/g)?.map((key) => key.replace(/^\u001bO/, '\u001b[')) ?? [];
 }

@@ -1,9 +1,9 @@
-// A priority queue from which any item can be taken, or moved, in O(log n): each item knows its place.
+// Binary min-heap. Items store their index, so any item can be removed in O(log n).
 
 export interface HeapItem {
   /** Order of the items: the smallest rank comes first. Only `push` changes it. */
   rank: number;
-  /** Index of the item in the heap, which keeps it up to date. */
+  /** Index in the heap, maintained by `Heap`. */
   place: number;
 }
 
@@ -27,7 +27,7 @@ export class Heap<Item extends HeapItem> {
   push(item: Item, rank: number): void {
     item.rank = rank;
     this.items.push(item);
-    this.rise(item, this.items.length - 1);
+    this.siftUp(item, this.items.length - 1);
   }
 
   /** Takes an item out; does nothing if the item is not in this heap. */
@@ -35,8 +35,8 @@ export class Heap<Item extends HeapItem> {
     if (!this.has(item)) return;
     const last = this.items.pop();
     if (last === undefined || last === item) return;
-    this.rise(last, item.place);
-    this.sink(last, last.place);
+    this.siftUp(last, item.place);
+    this.siftDown(last, last.place);
   }
 
   private put(item: Item, place: number): void {
@@ -44,27 +44,27 @@ export class Heap<Item extends HeapItem> {
     item.place = place;
   }
 
-  private rise(item: Item, from: number): void {
+  private siftUp(item: Item, from: number): void {
     let place = from;
     while (place > 0) {
-      const above = (place - 1) >> 1;
-      const other = this.items[above];
+      const parent = (place - 1) >> 1;
+      const other = this.items[parent];
       if (other === undefined || other.rank <= item.rank) break;
       this.put(other, place);
-      place = above;
+      place = parent;
     }
     this.put(item, place);
   }
 
-  private sink(item: Item, from: number): void {
+  private siftDown(item: Item, from: number): void {
     let place = from;
     for (;;) {
       const left = this.items[2 * place + 1];
       const right = this.items[2 * place + 2];
-      const below = right !== undefined && left !== undefined && right.rank < left.rank ? right : left;
-      if (below === undefined || below.rank >= item.rank) break;
-      const next = below.place;
-      this.put(below, place);
+      const child = right !== undefined && left !== undefined && right.rank < left.rank ? right : left;
+      if (child === undefined || child.rank >= item.rank) break;
+      const next = child.place;
+      this.put(child, place);
       place = next;
     }
     this.put(item, place);

@@ -1,33 +1,32 @@
-// Writes the log: one event name for each kind of fact (`dhcp.offer`), with fields instead of prose.
-// docs/reference/events.md lists the events.
+// Structured logging: an event name (`dhcp.offer`) with fields. docs/reference/events.md lists the events.
 import { pino } from 'pino';
 
 export type Level = 'debug' | 'info' | 'warn' | 'error';
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** Reports one fact. Services get this function and nothing else of the log. */
+/** Logs one event. This is the only logging interface that services see. */
 export type Log = (level: Level, event: string, fields?: Fields) => void;
 
 export type LogFormat = 'pretty' | 'json';
 
 export const silentLog: Log = () => {};
 
-/** Opens a log of JSON lines for programs, written by pino, or of aligned text for people. */
-export function openLog(format: LogFormat, out: NodeJS.WritableStream = process.stdout, least: Level = 'info'): Log {
+/** Opens a log that writes JSON lines (through pino) or human-readable text. */
+export function openLog(format: LogFormat, out: NodeJS.WritableStream = process.stdout, minLevel: Level = 'info'): Log {
   if (format === 'json') {
     const logger = pino(
-      { base: null, level: least, messageKey: 'event', timestamp: pino.stdTimeFunctions.isoTime, formatters: { level: (label) => ({ level: label }) } },
+      { base: null, level: minLevel, messageKey: 'event', timestamp: pino.stdTimeFunctions.isoTime, formatters: { level: (label) => ({ level: label }) } },
       out,
     );
     return (level, event, fields) => logger[level](fields ?? {}, event);
   }
   const order: readonly Level[] = ['debug', 'info', 'warn', 'error'];
   return (level, event, fields) => {
-    if (order.indexOf(level) >= order.indexOf(least)) out.write(prettyLine(Date.now(), level, event, fields));
+    if (order.indexOf(level) >= order.indexOf(minLevel)) out.write(prettyLine(Date.now(), level, event, fields));
   };
 }
 
-/** Returns the line for people of an event at the time `at`, in milliseconds since the epoch. */
+/** Formats an event as text. `at` is in milliseconds since the epoch. */
 export function prettyLine(at: number, level: Level, event: string, fields: Fields = {}): string {
   const mark = level === 'info' || level === 'debug' ? '' : `${level.toUpperCase()} `;
   const time = new Date(at).toTimeString().slice(0, 8);

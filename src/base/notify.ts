@@ -1,5 +1,4 @@
-// Tells systemd that this service is ready: sd_notify(3), `Type=notify` of systemd.service(5).
-// The program systemd-notify(1) does it, because Node.js has no datagram sockets of AF_UNIX.
+// Reports readiness to systemd (sd_notify(3), `Type=notify`). Runs systemd-notify(1), because Node.js has no AF_UNIX datagram sockets.
 import { run } from './processes.ts';
 
 /**

@@ -1,9 +1,9 @@
-// Returns when a process started, which tells it from a later one with the same number: proc_pid_stat(5).
+// Reads a process's start time, to detect PID reuse (proc_pid_stat(5)).
 import { readFileSync } from 'node:fs';
 import { systemCode } from './errors.ts';
 
-/** Returns clock ticks from the machine's boot to the start of process `pid`, as the kernel writes them; undefined if no such process runs. */
-export function processStart(pid: number): string | undefined {
+/** Returns the start time in clock ticks since boot, or undefined if the process is not running. */
+export function processStartTime(pid: number): string | undefined {
   let text: string;
   try {
     text = readFileSync(`/proc/${pid}/stat`, 'latin1');
@@ -11,8 +11,8 @@ export function processStart(pid: number): string | undefined {
     if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ESRCH') return undefined;
     throw error;
   }
-  // The second field, the program's name, is in parentheses and may have blanks and parentheses in it; the state follows.
+  // Field 2 (comm) may contain spaces and parentheses; the state follows it.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
-  const isOver = fields[0] === 'Z' || fields[0] === 'X';
-  return isOver ? undefined : fields[19];
+  const hasExited = fields[0] === 'Z' || fields[0] === 'X';
+  return hasExited ? undefined : fields[19];
 }

@@ -1,4 +1,4 @@
-// Runs other programs to their end, and returns their output or a clear error.
+// Runs external programs and returns their output or a clear error.
 import { spawn } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -13,10 +13,10 @@ export interface RunOptions {
   readonly killSignal?: NodeJS.Signals;
 }
 
-/** Lines of a failed program's stderr that are quoted: enough for its reason, not its whole log. */
+/** Trailing stderr lines quoted in the error message. */
 const quotedLines = 8;
 
-/** The Debian packages of programs that farm runs, and that a bare server lacks. */
+/** Debian packages for required programs that a minimal server lacks. */
 const packages: ReadonlyMap<string, string> = new Map([
   ...['mmdebstrap', 'openssl', 'syslinux', 'xorriso', 'zstd'].map((name) => [name, name] as const),
   ...Object.entries({ depmod: 'kmod', ip: 'iproute2', mcopy: 'mtools', mformat: 'mtools', mksquashfs: 'squashfs-tools', xz: 'xz-utils' }),
@@ -38,7 +38,7 @@ export class ProgramError extends FarmError {
   }
 }
 
-/** Returns true if a directory of PATH has the program. */
+/** Returns true if the program is on PATH. */
 export function isInstalled(program: string): boolean {
   const { PATH = '' } = process.env;
   return PATH.split(delimiter).some((directory) => {
@@ -70,7 +70,7 @@ export async function run(command: string, args: readonly string[], options: Run
     errors.push(...lines);
     if (errors.length > 200) errors.splice(0, errors.length - quotedLines);
   });
-  child.stdin.on('error', () => {}); // a program that ends without reading its input is judged by its exit status
+  child.stdin.on('error', () => {}); // ignore EPIPE; the exit status decides
   child.stdin.end(options.input);
   const status = await new Promise<number | string>((resolve, reject) => {
     child.on('error', (error) => {

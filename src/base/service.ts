@@ -3,8 +3,8 @@
 export interface Service {
   /** Name of the protocol: `dhcp`, `tftp`, `http`, `nfs`. */
   readonly name: string;
-  /** Every bound socket, for people: `udp 10.11.0.1:69`. */
+  /** The bound sockets, for display: `udp 10.11.0.1:69`. */
   readonly sockets: readonly string[];
-  /** Stops taking requests, lets requests under way end, and closes the sockets. May be called twice. */
+  /** Stops accepting requests, finishes pending ones and closes the sockets. Idempotent. */
   close(): Promise<void>;
 }

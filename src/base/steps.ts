@@ -1,24 +1,24 @@
-// Runs long work in short steps, so that a server answers its clients in between.
+// Cooperative scheduling of long tasks, so that the server stays responsive.
 
 /** Work that pauses at each `yield`. A step takes a few milliseconds at most. */
 export type Steps<Result = void> = Generator<void, Result, void>;
 
-/** Time that all such work together gets in one turn of the event loop, in milliseconds. */
-const sliceTime = 4;
+/** Shared by all tasks in one event loop iteration. */
+const timeSliceMs = 4;
 
-/** Unfinished work, in the order in which it goes on. Each function does one step, and returns true after the last. */
+/** Run queue. Each function performs one step and returns true after the last. */
 const queue: (() => boolean)[] = [];
 
-/** Does all steps now, for a program that nobody else waits for. */
-export function atOnce<Result>(steps: Steps<Result>): Result {
+/** Runs all steps synchronously, blocking the event loop. */
+export function runToCompletion<Result>(steps: Steps<Result>): Result {
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;
   }
 }
 
-/** Does the steps in the next turns of the event loop. */
-export function inTurns<Result>(steps: Steps<Result>): Promise<Result> {
+/** Spreads the steps over the following event loop iterations. */
+export function runCooperatively<Result>(steps: Steps<Result>): Promise<Result> {
   return new Promise((resolve, reject) => {
     const advance = (): boolean => {
       try {
@@ -35,26 +35,26 @@ export function inTurns<Result>(steps: Steps<Result>): Promise<Result> {
 }
 
 function runSlice(): void {
-  const end = performance.now() + sliceTime;
+  const end = performance.now() + timeSliceMs;
   for (let advance = queue[0]; advance !== undefined; advance = queue[0]) {
     const isDone = advance();
     const isLate = performance.now() >= end;
     if (isDone || isLate) queue.shift();
     if (!isLate) continue;
-    if (!isDone) queue.push(advance); // short work must not wait for the end of long work
+    if (!isDone) queue.push(advance); // round robin, so long tasks do not starve short ones
     break;
   }
   if (queue.length > 0) setImmediate(runSlice);
 }
 
-/** Items of one step of `forEach`: a pause costs more than the work for most items. */
-const itemsInStep = 64;
+/** Yielding costs more than processing a typical item. */
+const itemsPerStep = 64;
 
-/** Calls `act` for each item, some in each step. */
-export function* forEach<Item>(items: Iterable<Item>, act: (item: Item) => void): Steps {
+/** Calls `action` for each item, yielding periodically. */
+export function* forEach<Item>(items: Iterable<Item>, action: (item: Item) => void): Steps {
   let count = 0;
   for (const item of items) {
-    act(item);
-    if (++count % itemsInStep === 0) yield;
+    action(item);
+    if (++count % itemsPerStep === 0) yield;
   }
 }

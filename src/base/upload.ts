@@ -1,107 +1,103 @@
-// Stores files that remotes send, such as logs: whole or not at all, and within a limit for each directory.
+// Stores files uploaded by clients, such as logs, atomically and within a per-directory quota.
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
 import { type FileHandle, link, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { FarmError, systemCode } from './errors.ts';
-import { directoryToDisk } from './journal.ts';
+import { syncDirectoryAsync } from './journal/journal.ts';
 import { makeOwnedDirectory } from './owner.ts';
 
-/** The directory that a client's files go to. */
-export interface UploadPlace {
-  /** Path of the directory; made if it is missing, readable by this user alone. */
+export interface UploadDirectory {
+  /** Created with mode 0700 if missing. */
   readonly directory: string;
-  /** Bytes on disk that all files in the directory may take together: see `onDisk`. */
+  /** Quota in bytes, as counted by `onDisk`. */
   readonly limit: number;
   /** False if files in the directory are never replaced. */
   readonly replace?: boolean;
 }
 
-export interface UploadName extends UploadPlace {
-  /** Name of the file, without slashes and with no dot at its beginning. */
+export interface UploadTarget extends UploadDirectory {
+  /** File name, without slashes or a leading dot. */
   readonly name: string;
   /** True if a file of this name is replaced; otherwise the upload is refused. */
   readonly replace: boolean;
 }
 
 export interface UploadFile {
-  /** Bytes that this file may have, as far as is known at the beginning. */
+  /** Maximum size in bytes, estimated when the upload starts. */
   readonly limit: number;
   /** Writes the next bytes. Rejects with `upload.full` or the system's error; the caller must not write more then. */
   write(bytes: Uint8Array): Promise<void>;
-  /** Makes the file safe on the disk and gives it its name. Rejects with `upload.exists` or the system's error; the partial file is removed then. */
+  /** Syncs the file and moves it into place. On `upload.exists` or a system error, removes the partial file. */
   commit(): Promise<void>;
-  /** Removes the partial file, unless it has its name already. */
+  /** Removes the partial file unless committed. */
   discard(): Promise<void>;
 }
 
-/** A directory into which something is being sent. Uploads into one directory share one `Area`, so that each counts with all others. */
-interface Area {
-  /** Number of uploads that go on or are about to. */
+/** Quota accounting shared by concurrent uploads to one directory. */
+interface DirectoryUsage {
+  /** Uploads running or starting. */
   uploads: number;
   /** Bytes that are written or announced, by the name of the partial file. */
-  readonly under: Map<string, number>;
+  readonly partialSizes: Map<string, number>;
   /** Bytes of complete files, by name. */
   readonly whole: Map<string, number>;
-  readonly surveyed: Promise<void>;
+  readonly scanned: Promise<void>;
 }
 
-const areas = new Map<string, Area>();
+const usageByDirectory = new Map<string, DirectoryUsage>();
 
-/** Block size of the disk, to which sizes are rounded up. Each file takes one block more, so empty files are not free either. */
+/** Sizes are rounded up to this. Each file is charged one extra block, so empty files count too. */
 const blockBytes = 4096;
-/** Files in one directory: all of them are listed when an upload begins. */
-const mostFiles = 1000;
-/** Bytes of a file name: most file systems allow 255, and this leaves room for whoever copies the files. */
-const longestName = 200;
-const partial = '.upload-';
+/** Limited because the directory is scanned when an upload starts. */
+const maxFiles = 1000;
+/** Below the usual limit of 255, so that tools copying the files can extend the name. */
+const maxNameBytes = 200;
+const partialPrefix = '.upload-';
 
-/**
- * Begins an upload. `announced` is the number of bytes that the client says it will send; they are kept free for it. Throws `upload.name`, `upload.exists`,
- * `upload.full`, and the system's errors.
- */
-export async function openUpload({ directory, limit, name, replace }: UploadName, announced = 0): Promise<UploadFile> {
-  if (name === '' || name.startsWith('.') || /[/\0]/.test(name) || Buffer.byteLength(name) > longestName) {
+/** Starts an upload, reserving the `announced` bytes. Throws `upload.name`, `upload.exists`, `upload.full` or a system error. */
+export async function openUpload({ directory, limit, name, replace }: UploadTarget, announced = 0): Promise<UploadFile> {
+  if (name === '' || name.startsWith('.') || /[/\0]/.test(name) || Buffer.byteLength(name) > maxNameBytes) {
     throw new FarmError('upload.name', 'A file name without directories is needed', 'only the last part of the path may be given');
   }
-  const area = enter(directory);
-  const own = `${partial}${randomBytes(8).toString('hex')}`;
-  const beside = `${directory}/${own}`;
+  const usage = acquireUsage(directory);
+  const tempName = `${partialPrefix}${randomBytes(8).toString('hex')}`;
+  const tempPath = `${directory}/${tempName}`;
   let handle: FileHandle;
-  let room: number;
+  let maxBytes: number;
   try {
-    await area.surveyed;
-    if (!replace && area.whole.has(name)) throw taken(name);
-    const files = area.whole.size + area.under.size;
-    if (files >= mostFiles && !area.whole.has(name)) throw new FarmError('upload.full', `${basename(directory)} has sent ${files} files`, remedy(directory));
-    room = roomIn(limit - used(area, name));
-    if (room < announced) throw full(directory, limit);
-    area.under.set(own, announced);
-    handle = await open(beside, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW, 0o600);
+    await usage.scanned;
+    if (!replace && usage.whole.has(name)) throw existsError(name);
+    const files = usage.whole.size + usage.partialSizes.size;
+    if (files >= maxFiles && !usage.whole.has(name)) throw new FarmError('upload.full', `${basename(directory)} has sent ${files} files`, cleanupHint(directory));
+    maxBytes = maxFileSize(limit - usedBytes(usage, name));
+    if (maxBytes < announced) throw quotaError(directory, limit);
+    usage.partialSizes.set(tempName, announced);
+    handle = await open(tempPath, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW, 0o600);
   } catch (error) {
-    leave(directory, area, own);
+    releaseUsage(directory, usage, tempName);
     throw error;
   }
   let size = 0;
-  let isOver = false;
+  let isFinished = false;
 
   async function discard(): Promise<void> {
-    if (isOver) return;
-    isOver = true;
+    if (isFinished) return;
+    isFinished = true;
     await handle.close().catch(() => {}); // closed already, or the last write failed: the file is removed either way
     try {
-      await rm(beside, { force: true });
+      await rm(tempPath, { force: true });
     } finally {
-      leave(directory, area, own);
+      releaseUsage(directory, usage, tempName);
     }
   }
 
   return {
-    limit: room,
+    limit: maxBytes,
     async write(bytes) {
       size += bytes.length;
-      area.under.set(own, Math.max(size, announced));
-      if (used(area, name) > limit) throw full(directory, limit);
+      usage.partialSizes.set(tempName, Math.max(size, announced));
+      if (usedBytes(usage, name) > limit) throw quotaError(directory, limit);
       for (let at = 0; at < bytes.length; ) at += (await handle.write(bytes, at, bytes.length - at)).bytesWritten;
     },
     async commit() {
@@ -109,12 +105,12 @@ export async function openUpload({ directory, limit, name, replace }: UploadName
       try {
         await handle.datasync();
         await handle.close();
-        if (replace) await rename(beside, place);
-        else await link(beside, place); // link(2) refuses to replace a file, unlike rename(2)
-        area.whole.set(name, size);
-        await directoryToDisk(directory);
+        if (replace) await rename(tempPath, place);
+        else await link(tempPath, place); // link(2) refuses to replace a file, unlike rename(2)
+        usage.whole.set(name, size);
+        await syncDirectoryAsync(directory);
       } catch (error) {
-        throw systemCode(error) === 'EEXIST' ? taken(name) : error;
+        throw systemCode(error) === 'EEXIST' ? existsError(name) : error;
       } finally {
         await discard();
       }
@@ -123,37 +119,37 @@ export async function openUpload({ directory, limit, name, replace }: UploadName
   };
 }
 
-/** Counts the upload before anything is awaited, so that a client who comes meanwhile shares this area. */
-function enter(directory: string): Area {
-  const known = areas.get(directory);
+/** Registers the upload synchronously, so that concurrent uploads share one record. */
+function acquireUsage(directory: string): DirectoryUsage {
+  const known = usageByDirectory.get(directory);
   if (known !== undefined) {
     known.uploads += 1;
     return known;
   }
   const whole = new Map<string, number>();
-  const area: Area = { uploads: 1, under: new Map(), whole, surveyed: survey(directory, whole) };
-  areas.set(directory, area);
-  return area;
+  const usage: DirectoryUsage = { uploads: 1, partialSizes: new Map(), whole, scanned: scanDirectory(directory, whole) };
+  usageByDirectory.set(directory, usage);
+  return usage;
 }
 
-/** Forgets the area after its last upload: people may take files away, so the directory is listed again for the next one. */
-function leave(directory: string, area: Area, own: string): void {
-  area.under.delete(own);
-  area.uploads -= 1;
-  if (area.uploads === 0) areas.delete(directory);
+/** Drops the record after the last upload, since users may delete files before the next. */
+function releaseUsage(directory: string, usage: DirectoryUsage, tempName: string): void {
+  usage.partialSizes.delete(tempName);
+  usage.uploads -= 1;
+  if (usage.uploads === 0) usageByDirectory.delete(directory);
 }
 
-/** Lists the directory, and removes the partial files of a killed server: nobody is sending now. */
-async function survey(directory: string, whole: Map<string, number>): Promise<void> {
+/** Records file sizes and removes partial files left by a crash. No upload is active at this point. */
+async function scanDirectory(directory: string, whole: Map<string, number>): Promise<void> {
   makeOwnedDirectory(directory, 0o700);
   for (const name of await readdir(directory)) {
     const path = `${directory}/${name}`;
-    if (name.startsWith(partial)) await rm(path, { force: true });
+    if (name.startsWith(partialPrefix)) await rm(path, { force: true });
     else whole.set(name, await sizeOf(path));
   }
 }
 
-/** Returns 0 for a file that somebody has just taken away, and for a link to nowhere. */
+/** Returns 0 for a deleted file or dangling symlink. */
 async function sizeOf(path: string): Promise<number> {
   try {
     return (await stat(path)).size;
@@ -163,10 +159,10 @@ async function sizeOf(path: string): Promise<number> {
   }
 }
 
-/** Returns the bytes on disk that files and uploads take, without the file that `name` replaces. */
-function used({ under, whole }: Area, name: string): number {
+/** Disk usage of files and uploads, excluding the file that `name` replaces. */
+function usedBytes({ partialSizes, whole }: DirectoryUsage, name: string): number {
   let sum = 0;
-  for (const bytes of under.values()) sum += onDisk(bytes);
+  for (const bytes of partialSizes.values()) sum += onDisk(bytes);
   for (const [other, bytes] of whole) if (other !== name) sum += onDisk(bytes);
   return sum;
 }
@@ -176,18 +172,18 @@ function onDisk(bytes: number): number {
 }
 
 /** Returns the size of the largest file that fits; less than 0 if not even an empty file does. */
-function roomIn(free: number): number {
+function maxFileSize(free: number): number {
   return (Math.floor(free / blockBytes) - 1) * blockBytes;
 }
 
-function full(directory: string, limit: number): FarmError {
-  return new FarmError('upload.full', `All files of ${basename(directory)} may have ${limit} bytes on disk together`, remedy(directory));
+function quotaError(directory: string, limit: number): FarmError {
+  return new FarmError('upload.full', `All files of ${basename(directory)} may have ${limit} bytes on disk together`, cleanupHint(directory));
 }
 
-function remedy(directory: string): string {
+function cleanupHint(directory: string): string {
   return `remove files from ${directory}`;
 }
 
-function taken(name: string): FarmError {
-  return new FarmError('upload.exists', `${name} is there already`, 'choose another name');
+function existsError(name: string): FarmError {
+  return new FarmError('upload.exists', `${name} already exists`, 'choose another name');
 }

@@ -1,7 +1,7 @@
-// Makes plain data of a parsed YAML document. Its aliases (`*name`) may be many: the work that they cause is bounded, not their number.
+// Converts a parsed YAML document to plain data, limiting the expanded size of aliases (`*name`) rather than their number.
 import { type Alias, type Document, isAlias, isMap, isPair, isScalar, isSeq, type Node, type Scalar, visit, type YAMLMap, type YAMLSeq } from 'yaml';
 
-/** An alias that names nothing, its own surroundings, or too much. */
+/** An alias that is undefined, recursive or expands too far. */
 export class AliasError extends Error {
   /** Position of the alias in the text. */
   readonly offset: number;
@@ -13,9 +13,9 @@ export class AliasError extends Error {
   }
 }
 
-/** Most values that all aliases of a document may stand for: whoever checks the data reads each of them. The nodes of the largest farm have fewer. */
-const aliasedMost = 2_000_000;
-/** A text of so many characters is as much work as one value more. */
+/** Limits validation work, which visits every expanded value. The largest farm needs fewer. */
+const maxAliasedValues = 2_000_000;
+/** Strings count as one extra value per this many characters. */
 const charactersPerValue = 64;
 
 /** Returns the data of a document that was parsed without errors. Throws `AliasError`. */
@@ -24,7 +24,7 @@ export function plainValue(document: Document): unknown {
   return document.toJS({ maxAliasCount: -1 });
 }
 
-/** Makes text of keys and numbers that their value alone would spell otherwise: 007, 1e3, 0x10. For names and words, where YAML takes them for numbers. */
+/** Preserves the source spelling of keys and of names that YAML reads as numbers: 007, 1e3, 0x10. */
 export function keepSpelling(part: Document | Node): void {
   visit(part, {
     Scalar: (position, scalar) => {
@@ -37,11 +37,11 @@ export function keepSpelling(part: Document | Node): void {
 
 interface Anchor {
   readonly target: Scalar | YAMLMap | YAMLSeq;
-  /** Number of values in the target, with its aliases written out; undefined while the walk is inside it. */
+  /** Number of values after alias expansion; undefined while the target is being visited. */
   size: number | undefined;
 }
 
-/** Tells each alias its target: the YAML library searches the whole document for each one. */
+/** Resolves aliases in one pass; the YAML library would search the whole document for each. */
 function linkAliases(contents: unknown): void {
   /** The last anchor of each name. */
   const anchors = new Map<string, Anchor>();
@@ -49,10 +49,10 @@ function linkAliases(contents: unknown): void {
 
   const follow = (alias: Alias): number => {
     const found = anchors.get(alias.source);
-    if (found === undefined) throw new AliasError(alias, `names nothing: there is no &${alias.source} before it`);
-    if (found.size === undefined) throw new AliasError(alias, `stands inside &${alias.source} itself`);
+    if (found === undefined) throw new AliasError(alias, `is undefined: there is no &${alias.source} before it`);
+    if (found.size === undefined) throw new AliasError(alias, `is used inside &${alias.source} itself`);
     aliased += found.size;
-    if (aliased > aliasedMost) throw new AliasError(alias, `is one too many: the aliases up to here stand for more than ${aliasedMost} values`);
+    if (aliased > maxAliasedValues) throw new AliasError(alias, `is one too many: the aliases up to here stand for more than ${maxAliasedValues} values`);
     alias.resolve = () => found.target;
     return found.size;
   };

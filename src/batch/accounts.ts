@@ -1,11 +1,11 @@
-// Makes the people of `users` known to slurmctld and to the server, by the numbers that they have on nodes: nss-systemd(8).
+// Publishes the farm's users to slurmctld and the server with their node uids, through nss-systemd(8).
 import { readFileSync } from 'node:fs';
 import type { Group, UserAccount } from '../farm/config/accounts.ts';
 import type { Farm } from '../farm/config/farm.ts';
-import { keepFiles } from './kept-files.ts';
+import { syncFiles } from './sync-files.ts';
 import type { Files } from './slurm-conf.ts';
 
-/** The server's directory for accounts that end with its next boot. */
+/** Cleared at reboot. */
 const serverRecords = '/run/userdb';
 
 interface Accounts {
@@ -14,49 +14,49 @@ interface Accounts {
   readonly groups: readonly Group[];
 }
 
-/** Slurm's commands refuse to run where its user is unknown. Debian and Ubuntu keep this number for it (base-passwd). */
+/** Slurm's commands require this user. Debian and Ubuntu reserve the id (base-passwd). */
 const slurmUser = { name: 'slurm', uid: 64_030, gid: 64_030, home: '/nonexistent', groups: [] } as const;
 
-/** Returns the text by which a farm knows its own records among others. */
+/** Returns the tag that marks this farm's records. */
 function service({ name }: Pick<Farm, 'name'>): string {
   return `farm.${name}`;
 }
 
-/** Returns the records of users and groups. Nobody can log in with one: an account on nodes is no account on the server. */
+/** Returns userdb records. They are locked, since a node account must not grant a server login. */
 function records(farm: Accounts): Files {
   const text = (record: object): string => `${JSON.stringify({ ...record, service: service(farm) })}\n`;
-  const twice = (name: string, id: number, kind: string, record: object) => [name, id].map((key) => [`${key}.${kind}`, text(record)] as const);
+  const byNameAndId = (name: string, id: number, kind: string, record: object) => [name, id].map((key) => [`${key}.${kind}`, text(record)] as const);
   return new Map([
     ...farm.users.flatMap(({ name, uid, gid, home }) =>
-      twice(name, uid, 'user', { userName: name, uid, gid, homeDirectory: home, shell: '/usr/sbin/nologin', locked: true }),
+      byNameAndId(name, uid, 'user', { userName: name, uid, gid, homeDirectory: home, shell: '/usr/sbin/nologin', locked: true }),
     ),
-    ...farm.groups.flatMap(({ name, gid }) => twice(name, gid, 'group', { groupName: name, gid })),
+    ...farm.groups.flatMap(({ name, gid }) => byNameAndId(name, gid, 'group', { groupName: name, gid })),
   ]);
 }
 
-/** Writes the accounts of slurmctld, with the memberships by which a partition can be kept for a group. Returns true if they have changed. */
-export function keepControllerAccounts(directory: string, farm: Accounts): boolean {
+/** Writes slurmctld's accounts, with group memberships for restricted partitions. Returns true if they changed. */
+export function syncControllerAccounts(directory: string, farm: Accounts): boolean {
   const memberships = farm.users.flatMap(({ name, groups }) => groups.map((group) => [`${name}:${group}.membership`, '{}\n'] as const));
-  return keepFiles(directory, new Map([...records(farm), ...memberships]));
+  return syncFiles(directory, new Map([...records(farm), ...memberships]));
 }
 
-/** Tells the server the accounts whose names and numbers it has not given away itself, and takes back those that the farm has no more. */
-export function keepServerAccounts(farm: Accounts): void {
+/** Publishes the accounts that do not clash with the server's own, and removes obsolete ones. */
+export function syncServerAccounts(farm: Accounts): void {
   const [passwd, group] = [serverEntries('passwd'), serverEntries('group')];
   const users = [slurmUser, ...farm.users].filter(({ name, uid }) => !passwd.some((own) => own.name === name || own.id === uid));
   const groups = farm.groups.filter(({ name, gid }) => !group.some((own) => own.name === name || own.id === gid));
-  keepFiles(serverRecords, records({ name: farm.name, users, groups }), isRecordOf(farm));
+  syncFiles(serverRecords, records({ name: farm.name, users, groups }), isRecordOf(farm));
 }
 
 export function removeServerAccounts(farm: Pick<Farm, 'name'>): void {
-  keepFiles(serverRecords, new Map(), isRecordOf(farm));
+  syncFiles(serverRecords, new Map(), isRecordOf(farm));
 }
 
 function isRecordOf(farm: Pick<Farm, 'name'>): (text: string) => boolean {
   return (text) => text.includes(`"service":"${service(farm)}"`);
 }
 
-/** Returns a sentence for each user of the farm whose name or number is another person's on the server. */
+/** Returns a message for each farm user whose name or uid clashes with a server account. */
 export function accountClashes({ users }: Pick<Farm, 'users'>, passwd = serverEntries('passwd')): readonly string[] {
   return users.flatMap(({ name, uid }) => {
     const other = passwd.find((own) => (own.name === name) !== (own.id === uid));

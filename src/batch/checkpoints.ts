@@ -1,4 +1,4 @@
-// Removes the checkpoints of `resumable` whose jobs have left the queue without another run: cancelled, or out of time.
+// Removes `resumable` checkpoints of jobs that were cancelled or timed out.
 import { existsSync, readdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,15 +6,15 @@ import { checkpointsPath } from '../cluster/messages/server/jobs.ts';
 import { sharedDirectory } from '../farm/config/directory.ts';
 import { slurm } from './slurm.ts';
 
-/** Returns the names of the removed checkpoints, which begin with the number of their job. Throws if slurmctld does not answer. */
+/** Returns the removed names, which start with the job id. Throws if slurmctld does not respond. */
 export async function sweepCheckpoints(farm: string): Promise<readonly string[]> {
   const directory = join(sharedDirectory(farm, checkpointsPath), 'slurm');
-  // The names are read before the jobs, so that every job that has made one of them is known.
+  // List checkpoints before jobs, so that a new job's checkpoint cannot look stale.
   const names = existsSync(directory) ? readdirSync(directory) : [];
   if (names.length === 0) return [];
-  // Without --array the waiting jobs of an array share one line, and one number.
+  // Without --array, pending array jobs share one line and id.
   const jobs = new Set(await slurm(farm, 'squeue', ['--all', '--array', '--noheader', '--states=all', '--format=%A']));
-  const left = names.filter((name) => !jobs.has(name.replace(/\..*/, '')));
-  for (const name of left) await rm(join(directory, name), { recursive: true, force: true });
-  return left;
+  const stale = names.filter((name) => !jobs.has(name.replace(/\..*/, '')));
+  for (const name of stale) await rm(join(directory, name), { recursive: true, force: true });
+  return stale;
 }

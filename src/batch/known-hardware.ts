@@ -1,4 +1,4 @@
-// Remembers the processors and the memory of each node, so that Slurm knows nodes that are off, and notices a loss.
+// Persists each node's CPUs and memory, to configure powered-off nodes in Slurm and detect lost hardware.
 import { existsSync, readFileSync } from 'node:fs';
 import { FarmError, WireError } from '../base/errors.ts';
 import { fields, readJson } from '../base/fields.ts';
@@ -7,25 +7,25 @@ import { identityText, type Node } from '../farm/config/farm.ts';
 import { underLock } from '../farm/edit/config-lock.ts';
 import { replaceFile } from '../farm/edit/edit-config.ts';
 
-/** The hardware that Slurm is told, by the identity of the machine: another PC under the same name begins anew, and a renamed one does not. */
+/** Keyed by machine identity, so an entry survives a rename but not a replacement PC. */
 export type KnownHardware = ReadonlyMap<string, Hardware>;
 
-/** The part of its memory that a node must still report, in percent: each kernel keeps another amount for itself. */
-const memoryPercent = 95;
+/** Tolerance for kernels that reserve different amounts of memory. */
+const minMemoryPercent = 95;
 
 export function cpusOf({ sockets, cores, threads }: Hardware): number {
   return sockets * cores * threads;
 }
 
-/** Says in words what a node has lost; undefined if it has all that Slurm was told. */
-export function lossOf(known: Hardware, now: Hardware): string | undefined {
-  if (now.memoryMiB * 100 < known.memoryMiB * memoryPercent) return `has ${now.memoryMiB} MB of memory, and had ${known.memoryMiB} MB`;
+/** Returns undefined if the node still has all its known hardware. */
+export function describeHardwareLoss(known: Hardware, now: Hardware): string | undefined {
+  if (now.memoryMiB * 100 < known.memoryMiB * minMemoryPercent) return `has ${now.memoryMiB} MB of memory, and had ${known.memoryMiB} MB`;
   return cpusOf(now) < cpusOf(known) ? `has ${cpusOf(now)} processors, and had ${cpusOf(known)}` : undefined;
 }
 
-/** Returns the hardware that Slurm is told after a report. A loss is not taken over: a person accepts it. */
-export function afterReport(known: Hardware | undefined, now: Hardware): Hardware {
-  return known === undefined || lossOf(known, now) === undefined ? now : known;
+/** Adopts reported hardware unless it is a loss, which an administrator must accept. */
+export function hardwareAfterReport(known: Hardware | undefined, now: Hardware): Hardware {
+  return known === undefined || describeHardwareLoss(known, now) === undefined ? now : known;
 }
 
 export function hardwareOfNode(known: KnownHardware, node: Node): Hardware | undefined {
@@ -43,7 +43,7 @@ export function readKnownHardware(path: string): KnownHardware {
   }
 }
 
-/** Replaces the hardware of `nodes` by the result of `change`, and returns all that is known then. Throws `batch.damaged`, `config.locked`. */
+/** Applies `change` to `nodes` and returns the whole table. Throws `batch.damaged`, `config.locked`. */
 export function changeKnownHardware(
   path: string,
   nodes: readonly Node[],

@@ -1,69 +1,68 @@
-// Decides which nodes Slurm must give no jobs, and says why in words. Pure.
-// Nodes are only ever drained, never set down: that would end the jobs of a node whose agent is merely slow or restarts.
+// Decides which nodes to drain, and why. Pure. Never sets a node down, which would kill its jobs when the agent is merely slow or restarting.
 import type { Hardware } from '../cluster/messages/server/facts.ts';
 import type { BatchSetting } from '../farm/config/batch-setting.ts';
 import type { NodeStatus } from '../farm/machines/status.ts';
-import { lossOf } from './known-hardware.ts';
+import { describeHardwareLoss } from './known-hardware.ts';
 
-/** A node as Slurm has it. */
+/** A node as Slurm reports it. */
 export interface SlurmNode {
   readonly name: string;
-  /** The state and its flags, in small letters: `idle`, `drain`, `powered_down`. */
+  /** State and flags in lower case: `idle`, `drain`, `powered_down`. */
   readonly states: readonly string[];
   readonly reason: string | undefined;
 }
 
 export type StateChange = { readonly to: 'drain'; readonly reason: string } | { readonly to: 'resume' };
 
-/** The beginning of the reasons that farm gives, and takes back. */
-const mark = 'farm: ';
-const unwoken = `${mark}did not boot when it was woken`;
-export const inUse = `${mark}somebody is logged in`;
+/** Marks the reasons that farm sets and clears. */
+const reasonPrefix = 'farm: ';
+const wakeFailedReason = `${reasonPrefix}did not boot when it was woken`;
+export const inUseReason = `${reasonPrefix}somebody is logged in`;
 
-/** Reasons that Slurm gives by itself, and that farm can say better. Any other reason is a person's, and stays. */
-const slurmsOwn = /^(Not responding|Low |ResumeTimeout reached)/;
+/** Slurm's automatic reasons, which farm may replace. Any other was set by an administrator and is preserved. */
+const slurmReasons = /^(Not responding|Low |ResumeTimeout reached)/;
 
-/** Returns the change that makes Slurm agree with the farm; undefined if it does. */
+/** Returns the change needed to sync Slurm with the farm, if any. */
 export function stateChange(slurm: SlurmNode, status: NodeStatus, known: Hardware | undefined, setting: BatchSetting): StateChange | undefined {
-  const { reason: given, states } = slurm;
-  const isOurs = given?.startsWith(mark) === true;
-  if (given !== undefined && !isOurs && !slurmsOwn.test(given)) return undefined;
+  const { reason: currentReason, states } = slurm;
+  const isOurs = currentReason?.startsWith(reasonPrefix) === true;
+  if (currentReason !== undefined && !isOurs && !slurmReasons.test(currentReason)) return undefined;
   if (states.includes('powering_up') || states.includes('powering_down')) return undefined;
   const reason = reasonFor(slurm, status, known, setting);
-  // Slurm drains a node that registers with less than it was told, and keeps it drained when the node has enough again.
-  const isMended = (isOurs || given?.startsWith('Low ') === true) && !states.includes('invalid_reg');
-  if (reason === undefined) return isMended ? { to: 'resume' } : undefined;
-  return reason === given ? undefined : { to: 'drain', reason };
+  // Slurm drains a node that registers with too little hardware, and never resumes it by itself.
+  const isResolved = (isOurs || currentReason?.startsWith('Low ') === true) && !states.includes('invalid_reg');
+  if (reason === undefined) return isResolved ? { to: 'resume' } : undefined;
+  return reason === currentReason ? undefined : { to: 'drain', reason };
 }
 
 function reasonFor(slurm: SlurmNode, status: NodeStatus, known: Hardware | undefined, { givesWay, sleepSeconds }: BatchSetting): string | undefined {
-  if (!reports(status)) {
-    if (slurm.reason?.startsWith('ResumeTimeout') === true || slurm.reason?.startsWith(unwoken) === true) return `${unwoken}; farm status says ${status.stage}`;
+  if (!isReporting(status)) {
+    if (slurm.reason?.startsWith('ResumeTimeout') === true || slurm.reason?.startsWith(wakeFailedReason) === true) return `${wakeFailedReason}; farm status says ${status.stage}`;
     const sleeps = sleepSeconds !== undefined && known !== undefined && slurm.states.includes('powered_down');
-    return sleeps ? undefined : `${mark}${absence(status)}`;
+    return sleeps ? undefined : `${reasonPrefix}${absenceReason(status)}`;
   }
-  if (known === undefined) return `${mark}has not reported its hardware yet`;
-  // Slurm would wait for a boot that does not come. This lasts a moment after a boot by hand, and until the next boot if a node has not gone off.
-  if (slurm.states.includes('powered_down')) return `${mark}is on, but its slurmd has not registered since it slept`;
+  if (known === undefined) return `${reasonPrefix}has not reported its hardware yet`;
+  // Slurm would wait for a boot that never happens. This is brief after a manual boot, but lasts until reboot if the node failed to power off.
+  if (slurm.states.includes('powered_down')) return `${reasonPrefix}is on, but its slurmd has not registered since it slept`;
   const { agent, cluster } = status;
-  // A server that has just started knows the stage of a node, and none of the reasons below until the next report.
-  if (agent === undefined) return slurm.reason?.startsWith(mark) === true ? slurm.reason : undefined;
-  const loss = agent.hardware === undefined ? undefined : lossOf(known, agent.hardware);
-  if (loss !== undefined) return `${mark}${loss}`;
-  if (givesWay && (agent.loggedIn ?? 0) > 0) return inUse;
-  return cluster?.facts.flags.block === true ? `${mark}blocked by mosctl` : undefined;
+  // After a server restart, only the stage is known until the node's next report.
+  if (agent === undefined) return slurm.reason?.startsWith(reasonPrefix) === true ? slurm.reason : undefined;
+  const loss = agent.hardware === undefined ? undefined : describeHardwareLoss(known, agent.hardware);
+  if (loss !== undefined) return `${reasonPrefix}${loss}`;
+  if (givesWay && (agent.loggedIn ?? 0) > 0) return inUseReason;
+  return cluster?.facts.flags.block === true ? `${reasonPrefix}blocked by mosctl` : undefined;
 }
 
-/** Returns true for the reasons that are no trouble: a PC is off, boots, or is in use. */
-export function isOrdinary(reason: string): boolean {
-  return reason === inUse || (['off', 'leaving', 'kernel'] as const).some((stage) => reason === `${mark}${absence({ stage })}`);
+/** Returns true if the node is merely off, booting or in use. */
+export function isRoutineReason(reason: string): boolean {
+  return reason === inUseReason || (['off', 'leaving', 'kernel'] as const).some((stage) => reason === `${reasonPrefix}${absenceReason({ stage })}`);
 }
 
-export function reports({ stage }: NodeStatus): boolean {
+export function isReporting({ stage }: NodeStatus): boolean {
   return stage === 'agent' || stage === 'up';
 }
 
-function absence({ stage }: Pick<NodeStatus, 'stage'>): string {
+function absenceReason({ stage }: Pick<NodeStatus, 'stage'>): string {
   switch (stage) {
     case 'off':
       return 'has never booted';

@@ -1,4 +1,4 @@
-// Renders slurm.conf(5) and cgroup.conf(5) from the farm, the hardware of its nodes, and people's own files. Pure.
+// Renders slurm.conf(5) and cgroup.conf(5) from the farm, its nodes' hardware and the administrator's files. Pure.
 import type { Hardware } from '../cluster/messages/server/facts.ts';
 import { type Farm, type Node, serverName } from '../farm/config/farm.ts';
 import { foldNames } from '../farm/config/host-range.ts';
@@ -7,7 +7,7 @@ import { gpusByNode } from './gres.ts';
 import { cpusOf, hardwareOfNode, type KnownHardware } from './known-hardware.ts';
 import { checkNodeReferences } from './node-references.ts';
 
-/** Texts of files by their names. */
+/** File contents by name. */
 export type Files = ReadonlyMap<string, string>;
 
 type Setting = readonly [key: string, value: string | number];
@@ -17,9 +17,9 @@ export const savedPath = '/var/lib/slurm/slurmctld';
 export const powerPrograms = { on: '/usr/local/sbin/farm-on', off: '/usr/local/sbin/farm-off' } as const;
 
 /** The partition of all nodes. */
-const everyNode = 'all';
+const defaultPartition = 'all';
 
-/** Seconds that a woken node has for its boot, and that a node has to shut down before it may be woken again. */
+/** Time allowed for a node to boot, and to shut down before it may be woken again. */
 const bootSeconds = 600;
 const shutdownSeconds = 60;
 
@@ -30,12 +30,12 @@ export function slurmFiles(farm: Farm, nodes: readonly Node[], known: KnownHardw
   const gpus = gpusByNode(confLines(own, 'gres.conf'), names);
   const files = new Map(own);
   const render = (name: string, settings: readonly Setting[], more: readonly string[] = []): void => {
-    const theirs = own.get(name);
-    if (theirs !== undefined) files.set(`own-${name}`, withEfficiencyCores(theirs));
-    // Slurm complains of a key that stands twice, in every command.
-    const kept = settings.filter(([key]) => !setsKey(theirs, key)).map(([key, value]) => `${key}=${value}`);
+    const custom = own.get(name);
+    if (custom !== undefined) files.set(`own-${name}`, withEfficiencyCores(custom));
+    // A duplicate key makes every Slurm command warn.
+    const kept = settings.filter(([key]) => !setsKey(custom, key)).map(([key, value]) => `${key}=${value}`);
     const head = `# Made by farm, and made anew at every change. Your own lines belong into batch/conf/${name} of the farm.`;
-    files.set(name, `${[head, ...kept, ...more, ...(theirs === undefined ? [] : [`Include own-${name}`])].join('\n')}\n`);
+    files.set(name, `${[head, ...kept, ...more, ...(custom === undefined ? [] : [`Include own-${name}`])].join('\n')}\n`);
   };
   const nodeLines = nodes.map((node) => nodeLine(node, hardwareOfNode(known, node), gpus.get(node.name)));
   const gresTypes: readonly Setting[] = gpus.size === 0 ? [] : [['GresTypes', 'gpu']];
@@ -62,7 +62,7 @@ function setsKey(text: string | undefined, key: string, value?: string): boolean
 
 function farmSettings(farm: Farm): readonly Setting[] {
   return [
-    ['ClusterName', 'farm'], // not the farm's name: slurmctld refuses its saved jobs after a change of this one
+    ['ClusterName', 'farm'], // fixed, because slurmctld rejects its saved state if this changes
     ['SlurmctldHost', `${serverName(farm)}(${farm.networks[0]?.server})`],
     ['SlurmctldParameters', 'enable_configless'],
     // Agents count efficiency cores. If slurmd did not, it would report too few CPUs and its node would be drained.
@@ -97,34 +97,34 @@ function powerSettings({ batch }: Farm): readonly Setting[] {
   ];
 }
 
-/** A node that has never booted is in the queue with the least hardware, so that its slurmd finds itself at once; it is drained until it has reported. */
+/** A node that has never booted gets minimal hardware, so that its slurmd can start. It is drained until it reports. */
 function nodeLine(node: Node, hardware: Hardware | undefined, gpus: string | undefined): string {
   const { sockets = 1, cores = 1, threads = 1, memoryMiB = 1, features = [] } = hardware ?? {};
-  const processors = `Sockets=${sockets} CoresPerSocket=${cores} ThreadsPerCore=${threads}`;
+  const topology = `Sockets=${sockets} CoresPerSocket=${cores} ThreadsPerCore=${threads}`;
   const named = new Set([...groupsOf(node), ...features]);
   const gres = gpus === undefined ? '' : ` Gres=${gpus}`;
-  return `NodeName=${node.name} NodeAddr=${node.address} ${processors} RealMemory=${memoryMiB} Features=${[...named].join(',')}${gres}`;
+  return `NodeName=${node.name} NodeAddr=${node.address} ${topology} RealMemory=${memoryMiB} Features=${[...named].join(',')}${gres}`;
 }
 
 function groupsOf({ profile, tags }: Node): readonly string[] {
   return [profile.name, ...tags];
 }
 
-/** Returns a partition of all nodes, and one for each profile and tag. A partition that people's own file has is left to that file. */
+/** Returns partitions for all nodes and for each profile and tag, except those the administrator defines. */
 function partitionLines(nodes: readonly Node[], known: KnownHardware, own: string | undefined): readonly string[] {
-  // Slurm takes the name `default` for the defaults of the partitions that follow.
-  const names = new Set([everyNode, ...nodes.flatMap(groupsOf).filter((name) => name.toLowerCase() !== 'default')]);
+  // Slurm reserves the name `default`.
+  const names = new Set([defaultPartition, ...nodes.flatMap(groupsOf).filter((name) => name.toLowerCase() !== 'default')]);
   const hasOwnDefault = /^[^#\n]*\bDefault=yes/im.test(own ?? '');
   return [...names]
     .filter((name) => !setsKey(own, 'PartitionName', name))
     .map((name) => {
-      const members = nodes.filter((node) => name === everyNode || groupsOf(node).includes(name));
+      const members = nodes.filter((node) => name === defaultPartition || groupsOf(node).includes(name));
       const shares = members.flatMap((node) => hardwareOfNode(known, node) ?? []).map((has) => Math.floor(has.memoryMiB / cpusOf(has)));
       return [
         `PartitionName=${name} Nodes=${members.length === 0 ? '""' : foldNames(members.map((node) => node.name))}`,
-        // Without this a job that names no memory takes all of a node's, and with it the whole node.
+        // Otherwise a job without a memory request takes the whole node.
         ...(shares.length === 0 ? [] : [`DefMemPerCPU=${Math.min(...shares)}`]),
-        ...(name === everyNode && !hasOwnDefault ? ['Default=YES'] : []),
+        ...(name === defaultPartition && !hasOwnDefault ? ['Default=YES'] : []),
       ].join(' ');
     });
 }

@@ -1,17 +1,17 @@
-// Adds Slurm to the images of a farm with `batch`, and finds the image from which the server runs Slurm, too.
+// Adds Slurm to the images of a farm with `batch`, and selects the image from which the server runs it.
 import { FarmError } from '../base/errors.ts';
 import type { Farm, Node } from '../farm/config/farm.ts';
 import { storedImages } from '../farm/images/stored-images.ts';
 import type { Recipe } from '../image/recipe.ts';
 import type { RecipeFile } from '../image/recipe-file.ts';
 
-/** slurmctld is for the server, whose own Slurm may be older than that of the nodes: slurmctld must be the newest of all. */
+/** The server runs slurmctld from the image, because it must be at least as new as every slurmd. */
 const packages: readonly string[] = ['munge', 'slurmd', 'slurm-client', 'slurmctld'];
 
-/** The first release that takes new nodes without a restart of all daemons by hand. */
+/** The first release that can add nodes without a manual restart of all daemons. */
 const oldestRelease = 23.11;
 
-/** The packages would start their daemons at every boot, and give all who fetch the image one munge key, which is another in each build. */
+/** By default the packages would enable their daemons and embed a random munge key in the downloadable image. */
 const files: readonly RecipeFile[] = [
   ...['munge', 'slurmd', 'slurmctld'].map(
     (name): RecipeFile => ({ path: `etc/systemd/system/multi-user.target.wants/${name}.service`, kind: 'symlink', target: '/dev/null' }),
@@ -19,7 +19,7 @@ const files: readonly RecipeFile[] = [
   { path: 'etc/munge/munge.key', kind: 'file', content: Buffer.alloc(0), mode: 0o600 },
 ];
 
-/** Returns the recipe with Slurm. A recipe of busybox stays as it is: it has no systemd that could start slurmd. */
+/** Busybox recipes are unchanged, since they have no systemd to start slurmd. */
 export function withSlurm(recipe: Recipe): Recipe {
   if (recipe.base !== 'packages') return recipe;
   const named = new Set(recipe.packages.map((name) => name.replace(/[=/].*/, '')));
@@ -37,17 +37,17 @@ export interface SlurmImages {
   readonly nodes: readonly Node[];
 }
 
-/** Looks at the current images of all profiles and nodes. Throws `batch.image` if none has a Slurm that is new enough. */
+/** Checks the current images of all profiles and nodes. Throws `batch.image` if none has a recent enough Slurm. */
 export function slurmImages(farm: Pick<Farm, 'directory' | 'profiles' | 'nodes'>): SlurmImages {
   const used = new Set([...farm.profiles, ...farm.nodes.map(({ profile }) => profile)].map(({ image }) => image));
-  const fit = storedImages(farm.directory).flatMap(({ name, versions, current }) => {
+  const suitable = storedImages(farm.directory).flatMap(({ name, versions, current }) => {
     const found = versions.find(({ version }) => version === current);
     const has = found?.manifest?.packages ?? {};
     const release = Number.parseFloat(has['slurmctld'] ?? '');
-    const isFit = used.has(name) && packages.every((each) => each in has) && release >= oldestRelease;
-    return found !== undefined && isFit ? [{ name, version: `${name}/${current}`, directory: found.directory, release }] : [];
+    const isSuitable = used.has(name) && packages.every((each) => each in has) && release >= oldestRelease;
+    return found !== undefined && isSuitable ? [{ name, version: `${name}/${current}`, directory: found.directory, release }] : [];
   });
-  const [newest] = fit.toSorted((one, other) => other.release - one.release);
+  const [newest] = suitable.toSorted((one, other) => other.release - one.release);
   if (newest === undefined) {
     throw new FarmError(
       'batch.image',
@@ -56,5 +56,5 @@ export function slurmImages(farm: Pick<Farm, 'directory' | 'profiles' | 'nodes'>
     );
   }
   const { version, directory, release } = newest;
-  return { version, directory, release, nodes: farm.nodes.filter(({ profile }) => fit.some(({ name }) => name === profile.image)) };
+  return { version, directory, release, nodes: farm.nodes.filter(({ profile }) => suitable.some(({ name }) => name === profile.image)) };
 }

@@ -1,26 +1,26 @@
-// Asks the running Slurm about nodes and jobs, and gives it orders, by the server's own commands.
+// Queries and controls the running Slurm through the server's wrappers.
 import { join } from 'node:path';
 import { ProgramError, run } from '../base/processes.ts';
 import type { SlurmNode, StateChange } from './node-states.ts';
-import { batchPlaces } from './places.ts';
+import { batchPaths } from './paths.ts';
 
-/** Milliseconds that a command may take. Slurm's commands give up by themselves before that. */
-const patience = 120_000;
+/** Longer than Slurm's own timeouts. */
+const commandTimeoutMs = 120_000;
 
 /** Runs one of Slurm's commands, and returns its lines. Throws `program.failed`, `program.missing`. */
 export async function slurm(farm: string, command: string, args: readonly string[]): Promise<readonly string[]> {
-  // Variables such as SINFO_PARTITION of the caller would change the answer.
+  // Inherited variables such as SINFO_PARTITION would change the output.
   const env = { PATH: '/usr/bin:/bin' };
-  const output = await run(join(batchPlaces(farm).commands, command), args, { env, signal: AbortSignal.timeout(patience) });
+  const output = await run(join(batchPaths(farm).commands, command), args, { env, signal: AbortSignal.timeout(commandTimeoutMs) });
   return output.toString().split('\n').slice(0, -1);
 }
 
-/** Returns true if slurmctld answers. Throws `program.failed` if the server's commands do not work at all. */
-export async function answers(farm: string): Promise<boolean> {
+/** Throws `program.failed` if the wrappers themselves are broken. */
+export async function isSlurmctldUp(farm: string): Promise<boolean> {
   try {
     return (await slurm(farm, 'scontrol', ['ping'])).some((line) => line.includes(' is UP'));
   } catch (error) {
-    // scontrol says on standard output that slurmctld is down, and on standard error what else is wrong.
+    // scontrol reports a down slurmctld on stdout, and other errors on stderr.
     if (error instanceof ProgramError && error.exitStatus === 1 && error.stderr.length === 0) return false;
     throw error;
   }
@@ -40,7 +40,7 @@ export async function changeState(farm: string, nodes: readonly string[], change
   await slurm(farm, 'scontrol', ['update', `NodeName=${nodes.join(',')}`, `State=${change.to}`, `Reason=${change.to === 'drain' ? change.reason : 'none'}`]);
 }
 
-/** Puts the batch jobs of these nodes back into the queue, if they allow it, and returns their ids. */
+/** Requeues these nodes' requeueable batch jobs and returns their ids. */
 export async function requeueJobsOf(farm: string, nodes: readonly string[]): Promise<readonly string[]> {
   const lines = await slurm(farm, 'squeue', [
     '--all',

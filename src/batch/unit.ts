@@ -1,21 +1,21 @@
-// Writes the systemd service of `farm batch serve`. It is apart from farm.service, which has no right to mount an image.
+// Generates the systemd unit for `farm batch serve`. It is separate because farm.service may not mount images.
 import type { Farm } from '../farm/config/farm.ts';
 import type { UnitFile } from '../farm/systemd/socket-units.ts';
-import { specifiers, word } from '../farm/systemd/unit.ts';
+import { escapeSpecifiers, quoteExecArgument } from '../farm/systemd/unit.ts';
 
-/** Returns the unit for the program with this path and these first arguments. */
+/** `program`: farm's executable and leading arguments. */
 export function batchUnit({ directory, name }: Pick<Farm, 'directory' | 'name'>, program: readonly string[]): UnitFile {
   const lines = [
     '# Made by: farm unit',
     '[Unit]',
-    `Description=farm ${specifiers(name)}: the batch queue`,
-    `AssertPathExists=${specifiers(directory)}/farm.yaml`,
+    `Description=farm ${escapeSpecifiers(name)}: the batch queue`,
+    `AssertPathExists=${escapeSpecifiers(directory)}/farm.yaml`,
     'Wants=network-online.target',
     'After=network-online.target',
     '',
     '[Service]',
-    `ExecStart=${[...program, '-C', directory, 'batch', 'serve'].map(word).join(' ')}`,
-    // farm ends slurmctld before munged, which slurmctld needs until it has saved its jobs.
+    `ExecStart=${[...program, '-C', directory, 'batch', 'serve'].map(quoteExecArgument).join(' ')}`,
+    // farm stops the daemons in order, since slurmctld needs munged while saving its jobs.
     'KillMode=mixed',
     'Restart=always',
     'RestartSec=2',

@@ -1,4 +1,4 @@
-// Reads the elements, attributes and text of an XML 1.0 document. Prefixes of names are dropped, and a DOCTYPE is refused. Pure.
+// A minimal XML 1.0 parser for elements, attributes and text. Drops namespace prefixes and rejects a DOCTYPE. Pure.
 import { FarmError } from '../base/errors.ts';
 
 export interface Element {
@@ -10,7 +10,7 @@ export interface Element {
   readonly text: string;
 }
 
-interface Open extends Element {
+interface OpenElement extends Element {
   readonly tag: string;
   readonly children: Element[];
   text: string;
@@ -18,48 +18,48 @@ interface Open extends Element {
 
 const entities: ReadonlyMap<string, string> = new Map(Object.entries({ lt: '<', gt: '>', amp: '&', quot: '"', apos: "'" }));
 
-const piece =
+const tokenPattern =
   /<!--[\s\S]*?-->|<\?[\s\S]*?\?>|<!\[CDATA\[(?<data>[\s\S]*?)\]\]>|<\/(?<closed>[\w:.-]+)\s*>|<(?<tag>[\w:.-]+)(?<attributes>(?:\s+[\w:.-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*)\s*(?<empty>\/)?>|(?<text>[^<]+)/gy;
 
-/** Returns the outermost element. Throws `jsdl.syntax`, with `file` and the line. */
+/** Returns the root element. Throws `jsdl.syntax` with file and line. */
 export function readXml(document: string, file: string): Element {
   const source = document.replace(/^\ufeff/, '').replace(/\r\n?/g, '\n');
   let [line, at] = [1, 0];
-  const wrong = (why: string): FarmError => new FarmError('jsdl.syntax', `${file}:${line}: ${why}`, 'the file has to be XML in UTF-8, without a DOCTYPE');
-  const top: Open = { tag: '', name: '', line, attributes: new Map(), children: [], text: '' };
-  const open: Open[] = [];
-  for (const match of source.matchAll(piece)) {
+  const syntaxError = (why: string): FarmError => new FarmError('jsdl.syntax', `${file}:${line}: ${why}`, 'the file has to be XML in UTF-8, without a DOCTYPE');
+  const top: OpenElement = { tag: '', name: '', line, attributes: new Map(), children: [], text: '' };
+  const open: OpenElement[] = [];
+  for (const match of source.matchAll(tokenPattern)) {
     const { data, closed, tag, attributes = '', empty, text = '' } = match.groups ?? {};
     const current = open.at(-1) ?? top;
-    current.text += data ?? decoded(text, wrong);
+    current.text += data ?? decoded(text, syntaxError);
     if (tag !== undefined) {
-      const element: Open = { tag, name: tag.replace(/^.*:/, ''), line, attributes: attributesOf(attributes, wrong), children: [], text: '' };
+      const element: OpenElement = { tag, name: tag.replace(/^.*:/, ''), line, attributes: attributesOf(attributes, syntaxError), children: [], text: '' };
       current.children.push(element);
       if (empty === undefined) open.push(element);
     }
     if (closed !== undefined && open.pop()?.tag !== closed)
-      throw wrong(`</${closed}> closes ${current === top ? 'nothing' : `<${current.tag}> of line ${current.line}`}`);
+      throw syntaxError(`</${closed}> closes ${current === top ? 'nothing' : `<${current.tag}> of line ${current.line}`}`);
     line += match[0].split('\n').length - 1;
     at += match[0].length;
   }
-  if (at < source.length) throw wrong(`${JSON.stringify(source.slice(at, at + 20))} is no tag`);
+  if (at < source.length) throw syntaxError(`${JSON.stringify(source.slice(at, at + 20))} is not a tag`);
   const unclosed = open.at(-1);
-  if (unclosed !== undefined) throw wrong(`<${unclosed.tag}> of line ${unclosed.line} is not closed`);
+  if (unclosed !== undefined) throw syntaxError(`<${unclosed.tag}> of line ${unclosed.line} is not closed`);
   const [root, second] = top.children;
-  if (root === undefined || second !== undefined || top.text.trim() !== '') throw wrong('expected one element around all others');
+  if (root === undefined || second !== undefined || top.text.trim() !== '') throw syntaxError('expected one element around all others');
   return root;
 }
 
-function attributesOf(text: string, wrong: (why: string) => FarmError): ReadonlyMap<string, string> {
-  return new Map([...text.matchAll(/([\w:.-]+)\s*=\s*(["'])(.*?)\2/gs)].map(([, name = '', , value = '']) => [name, decoded(value, wrong)]));
+function attributesOf(text: string, syntaxError: (why: string) => FarmError): ReadonlyMap<string, string> {
+  return new Map([...text.matchAll(/([\w:.-]+)\s*=\s*(["'])(.*?)\2/gs)].map(([, name = '', , value = '']) => [name, decoded(value, syntaxError)]));
 }
 
-function decoded(text: string, wrong: (why: string) => FarmError): string {
-  if (/[\0\ufffd]/.test(text)) throw wrong('this is no text in UTF-8');
+function decoded(text: string, syntaxError: (why: string) => FarmError): string {
+  if (/[\0\ufffd]/.test(text)) throw syntaxError('this is not UTF-8 text');
   return text.replace(/&(?:(#?\w+);)?/g, (whole, name: string | undefined) => {
     const code = /^#(\d+|x[\da-f]+)$/i.test(name ?? '') ? Number(name?.replace('#', '0')) : 0;
     const character = code > 0 && code <= 0x10ffff ? String.fromCodePoint(code) : entities.get(name ?? '');
-    if (character === undefined) throw wrong(`${whole} stands for no character; write & as &amp;`);
+    if (character === undefined) throw syntaxError(`${whole} stands for no character; write & as &amp;`);
     return character;
   });
 }

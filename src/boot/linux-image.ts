@@ -7,22 +7,18 @@ export interface LinuxImage {
   readonly setupBytes: number;
   /** Version of the boot protocol, e.g. 0x020f. */
   readonly protocol: number;
-  /** Address that the kernel unpacks itself to if it may choose, and bytes from there on that it needs until it reads its memory map. */
+  /** `pref_address` and `init_size`: the preferred load address, and the bytes needed there until the kernel reads its memory map. */
   readonly preferredAddress: number;
   readonly initSize: number;
-  /** Last address that a byte of the initramfs may have. */
+  /** Highest address the initramfs may occupy. */
   readonly initramfsMax: number;
   /** Longest command line, without the NUL. */
   readonly commandLineMax: number;
 }
 
-/** Bytes from the start of the file that hold the whole header. */
 const linuxHeaderBytes = 0x268;
-/**
- * Oldest boot protocol that is read: relocatable kernels with `pref_address` and `init_size`, since 2.6.31 of 2009. Older kernels say too little to place an
- * initramfs.
- */
-const oldestProtocol = 0x020a;
+/** Linux 2.6.31 (2009) added `pref_address` and `init_size`, which are needed to place an initramfs. */
+const minBootProtocol = 0x020a;
 /** Bit 0 of `loadflags`: the protected-mode part is loaded at 1 MiB. */
 const loadedHigh = 1;
 
@@ -30,10 +26,10 @@ const loadedHigh = 1;
 export function readLinuxImage(file: Buffer): LinuxImage {
   if (file.length < linuxHeaderBytes) throw new WireError('linux.short', file.length, `a kernel's header has ${linuxHeaderBytes} bytes`);
   if (file.readUInt16LE(0x1fe) !== 0xaa55 || file.toString('latin1', 0x202, 0x206) !== 'HdrS') {
-    throw new WireError('linux.magic', 0x202, 'this is no x86 Linux kernel: "HdrS" is missing');
+    throw new WireError('linux.magic', 0x202, 'not an x86 Linux kernel: "HdrS" is missing');
   }
   const protocol = file.readUInt16LE(0x206);
-  if (protocol < oldestProtocol || (file.readUInt8(0x211) & loadedHigh) === 0) {
+  if (protocol < minBootProtocol || (file.readUInt8(0x211) & loadedHigh) === 0) {
     throw new WireError('linux.old', 0x206, `boot protocol ${protocol >> 8}.${protocol & 255} is older than Linux 2.6.31`);
   }
   return {
@@ -46,14 +42,14 @@ export function readLinuxImage(file: Buffer): LinuxImage {
   };
 }
 
-/** Fields of the header in which a loader tells the kernel where things are. Addresses are linear; the heap's end is an offset into the setup's segment. */
+/** Header fields set by the boot loader. Addresses are linear; `heapEnd` is an offset into the setup segment. */
 export interface LoaderFields {
   readonly commandLine: number;
   readonly heapEnd: number;
   readonly initramfs: { readonly address: number; readonly bytes: number } | undefined;
 }
 
-/** Distance of the heap pointer from the end of the segment that stack and heap share, as the protocol wants it. */
+/** The protocol requires this gap between the heap pointer and the end of the stack/heap segment. */
 const heapMargin = 0x200;
 const canUseHeap = 0x80;
 const otherLoader = 0xff;

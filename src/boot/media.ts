@@ -1,21 +1,18 @@
-// Writes the texts on a boot medium, which starts machines whose firmware cannot boot from the network: scripts and menus.
+// Generates scripts and menus for boot media, used on machines without network boot.
 import type { Ipv4 } from '../base/addresses.ts';
-import { grubWord } from './menus.ts';
+import { quoteForGrub } from './menus.ts';
 import { type BootPlan, consoleArgs, consoleLoginArgs, httpBase, serverArg } from './plan.ts';
 
 /** Files on a medium. ISOLINUX reads short names on any disc. */
 export const mediaFiles = { ipxe: 'ipxe.krn', script: 'farm.ipx', menu: 'syslinux.cfg' } as const;
 
-/** Lines with which SYSLINUX shows no prompt and takes no typed kernel arguments. */
+/** Disables the SYSLINUX prompt and typed kernel arguments. */
 const noTypedArguments = 'NOESCAPE 1\nALLOWOPTIONS 0\n';
 
 /** Lines with which nobody gets GRUB's prompt, as after a boot that failed because the medium was pulled out. */
 const noGrubPrompt = 'set superusers=""\nexport superusers\n';
 
-/**
- * Returns the script that leads any machine to its own menu on the server, whichever DHCP server gave the address. There is no secret in it. A machine that is no
- * node yet asks again until somebody has let it in.
- */
+/** Returns an iPXE script that fetches the machine's menu, with any DHCP server. It contains no secret. Unknown machines retry until they are added. */
 export function mediaScript(farm: string, server: Ipv4, httpPort: number): string {
   return `#!ipxe
 echo Boot medium of the farm ${farm}
@@ -35,15 +32,14 @@ export function mediaMenu(): string {
   return `${noTypedArguments}DEFAULT farm\nLABEL farm\n  LINUX /${mediaFiles.ipxe}\n  INITRD /${mediaFiles.script}\n`;
 }
 
-/** A medium that has the whole image. */
-export interface WholeMedium extends Pick<BootPlan, 'server' | 'httpPort' | 'kernelArgs' | 'consoleLogin'> {
+export interface FullImageMedium extends Pick<BootPlan, 'server' | 'httpPort' | 'kernelArgs' | 'consoleLogin'> {
   /** Name and version of the image: `debian-13/4f2a90cc1b7e`. */
   readonly version: string;
   readonly root: { readonly sha256: string; readonly bytes: number };
 }
 
 /** Returns the name by which GRUB and the initramfs find the root on such a medium, and its menus for a BIOS and for UEFI. */
-export function wholeMediumTexts(medium: WholeMedium): { readonly rootName: string; readonly syslinux: string; readonly grub: string } {
+export function fullImageMediumMenus(medium: FullImageMedium): { readonly rootName: string; readonly syslinux: string; readonly grub: string } {
   const { version, root, kernelArgs } = medium;
   const rootName = `${root.sha256}.squashfs`;
   const rootArg = `farm.root=ram:medium,sha256=${root.sha256},bytes=${root.bytes},overlay=/boot/medium/${version}/overlay.tar`;
@@ -51,6 +47,6 @@ export function wholeMediumTexts(medium: WholeMedium): { readonly rootName: stri
   return {
     rootName,
     syslinux: `${medium.consoleLogin === true ? '' : noTypedArguments}DEFAULT farm\nLABEL farm\n  LINUX /kernel\n  INITRD /initrd\n  APPEND ${args.join(' ')}\n`,
-    grub: `${medium.consoleLogin === true ? '' : noGrubPrompt}search --no-floppy --set=root --file /${rootName}\nlinux /kernel ${args.map(grubWord).join(' ')}\ninitrd /initrd\nboot\n`,
+    grub: `${medium.consoleLogin === true ? '' : noGrubPrompt}search --no-floppy --set=root --file /${rootName}\nlinux /kernel ${args.map(quoteForGrub).join(' ')}\ninitrd /initrd\nboot\n`,
   };
 }

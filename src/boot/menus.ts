@@ -9,7 +9,7 @@ export interface MenuTemplate {
   readonly origin: string;
 }
 
-/** Kind of menu. `autoexec` makes an iPXE fetch its script; the others have the node's orders. */
+/** `autoexec` makes iPXE fetch its script; the others carry the node's boot action. */
 export type TextMenu = 'ipxe' | 'autoexec' | 'pxelinux' | 'grub';
 export type MenuTemplates = Readonly<Record<TextMenu, MenuTemplate>>;
 
@@ -25,10 +25,10 @@ export const menuTemplateNames: Readonly<Record<TextMenu, string>> = {
 export function renderMenu(menu: TextMenu, templates: MenuTemplates, farmName: string, plan: BootPlan): string {
   const { text, origin } = templates[menu];
   const path = imagePath(plan.image);
-  const passed = menu === 'ipxe' ? { ...plan, kernelArgs: plan.kernelArgs.filter((word) => !isIpxeSyntax(word)) } : plan;
-  const words = kernelArguments(passed);
-  // A line that is too long must not keep a node from its own disk.
-  const line = startsKernel(plan.action) && menu !== 'autoexec' ? kernelCommandLine(passed) : words.join(' ');
+  const passed = menu === 'ipxe' ? { ...plan, kernelArgs: plan.kernelArgs.filter((arg) => !isIpxeSyntax(arg)) } : plan;
+  const args = kernelArguments(passed);
+  // An overlong command line must not prevent a local boot.
+  const line = startsKernel(plan.action) && menu !== 'autoexec' ? kernelCommandLine(passed) : args.join(' ');
   return renderTemplate(text, origin, {
     farm: { name: farmName },
     node: { name: plan.node, mac: plan.mac ?? '', address: plan.address, consoleLogin: plan.consoleLogin === true },
@@ -38,18 +38,18 @@ export function renderMenu(menu: TextMenu, templates: MenuTemplates, farmName: s
     startsKernel: startsKernel(plan.action),
     local: plan.action === 'local',
     memtest: plan.action === 'memtest',
-    // Loaders that know where they came from get the path alone; the others get it with a server, as a URL or as GRUB writes it.
+    // Loaders that know their boot server use the bare path; others need a URL or a GRUB device.
     path,
     url: `${httpBase(plan)}${path}`,
     http: `http,${httpBase(plan).slice('http://'.length)}`,
     tftp: `tftp,${plan.server}`,
     script: scriptPath(plan.node),
     scriptUrl: `${httpBase(plan)}${scriptPath(plan.node)}`,
-    kernelArgs: menu === 'grub' ? words.map(grubWord).join(' ') : line,
+    kernelArgs: menu === 'grub' ? args.map(quoteForGrub).join(' ') : line,
   });
 }
 
-/** Puts a word in single quotes if GRUB's shell would interpret anything in it (GRUB manual, "Quoting"). */
-export function grubWord(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+/** Quotes an argument if it has GRUB shell metacharacters (GRUB manual, "Quoting"). */
+export function quoteForGrub(arg: string): string {
+  return /^[\w@%+=:,./-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", "'\\''")}'`;
 }

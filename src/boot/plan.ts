@@ -1,35 +1,35 @@
-// Decides which file a machine loads next, from what its firmware says and from the plan for its node.
+// Chooses a machine's next boot file from its firmware and its node's boot plan.
 import type { Ipv4, Mac } from '../base/addresses.ts';
 import { FarmError } from '../base/errors.ts';
 import type { BootClient } from '../dhcp/pxe.ts';
-import type { BootFile, NothingToBoot } from '../dhcp/questions.ts';
+import type { BootFile, NothingToBoot } from '../dhcp/callbacks.ts';
 import { isBootable, type LoaderChoice, loaderFor, loaderInsteadOfIpxe, needsOurIpxe } from './loader-choice.ts';
 
 export type { LoaderChoice } from './loader-choice.ts';
 
-/** Order for a node's next boot: `default` and `reinstall` boot the image, `shell` stops in its initramfs. */
+/** `default` and `reinstall` boot the image; `shell` stops in its initramfs. */
 export type BootAction = 'default' | 'local' | 'memtest' | 'shell' | 'reinstall';
 
 /** Everything that is needed to boot one node. */
 export interface BootPlan {
   readonly node: string;
-  /** Hardware address of the card that boots; absent for a node that is known by something else. */
+  /** MAC of the boot NIC; absent if the node is identified otherwise. */
   readonly mac?: Mac | undefined;
   readonly uuid?: string | undefined;
   readonly address: Ipv4;
-  /** The farm's address as the node reaches it. */
+  /** The server address as seen from the node. */
   readonly server: Ipv4;
   readonly httpPort: number;
   readonly image: { readonly name: string; readonly version: string };
-  /** Words that the profile and the server add to the kernel command line. */
+  /** Extra arguments from the profile and the server. */
   readonly kernelArgs: readonly string[];
-  /** True if whoever sits at the node may be root: in the loader, and in the initramfs after a failure. */
+  /** Allows root access at the console: in the loader, and in the initramfs after a failure. */
   readonly consoleLogin?: boolean;
-  /** The way to the root. `ram`: the image's root in one file, fetched whole; `sha256` is in hex. */
+  /** `ram` downloads the root file system as one file; `sha256` is in hex. */
   readonly root: { readonly kind: 'nfs' } | { readonly kind: 'ram'; readonly file: string; readonly sha256: string; readonly bytes: number };
   readonly loader: LoaderChoice;
   readonly action: BootAction;
-  /** Number of boots in a row that loaded a loader and no kernel; with `auto` each tries the next loader. Absent: 0. */
+  /** Consecutive boots that fetched a loader but no kernel (default 0). With `auto`, each advances to the next loader. */
   readonly failedBoots?: number;
 }
 
@@ -43,9 +43,7 @@ export function scriptPath(node: string): string {
   return `/boot/${node}.ipxe`;
 }
 
-/**
- * Returns the path of the tar with the files that a node whose root is in memory has besides the image. The tar is for that node only.
- */
+/** Returns the path of the per-node overlay tar for a RAM root. */
 function overlayPath(node: string): string {
   return `/boot/${node}/overlay.tar`;
 }
@@ -61,7 +59,7 @@ export function nextBoot(client: BootClient, plan: BootPlan): BootFile | Nothing
   const byTftp = (path: string): BootFile => ({ kind: 'tftp', server: plan.server, file: path.slice(1) });
   if (loader === 'none' && !client.bootp) return nothing('an operating system needs no boot file');
   if (!isBootable(firmware)) return nothing(`${firmware} firmware cannot start a kernel for x86-64`);
-  // An iPXE is known by its own options, not by option 60: it says PXEClient too, and given its own binary it would load itself for ever.
+  // Detect iPXE by its own options: its option 60 is also PXEClient, and serving it iPXE again would loop.
   const loaderPath = (name: string): string => `${imagePath(plan.image)}/loaders/${name}`;
   if (loader === 'ipxe') {
     const other = loaderInsteadOfIpxe(firmware, plan.loader);
@@ -71,14 +69,14 @@ export function nextBoot(client: BootClient, plan: BootPlan): BootFile | Nothing
     return client.features.has('http') ? { kind: 'url', url: `${httpBase(plan)}${scriptPath(plan.node)}` } : byTftp(scriptPath(plan.node));
   }
   if (loader === 'uboot') return nothing('U-Boot starts no kernel for x86-64');
-  if (takesNoMenu(client)) return plan.action === 'local' ? nothing('it is to boot from its own disk') : byTftp(nbiPath(plan.node));
-  // The name has the whole path, under which the loader then finds its other files, whichever server gave the address.
+  if (needsNetBootImage(client)) return plan.action === 'local' ? nothing('it is to boot from its own disk') : byTftp(nbiPath(plan.node));
+  // Use the full path, so the loader finds its other files whichever DHCP server assigned the address.
   const path = loaderPath(loaderFor(firmware, plan.loader, plan.failedBoots ?? 0));
   return client.http ? { kind: 'url', url: `${httpBase(plan)}${path}` } : byTftp(path);
 }
 
-/** Returns true for Etherboot, and for ROMs that say nothing but BOOTP: all of them load a net boot image, and few anything else. */
-export function takesNoMenu({ loader, bootp }: BootClient): boolean {
+/** Etherboot and BOOTP-only ROMs all load net boot images, and few load anything else. */
+export function needsNetBootImage({ loader, bootp }: BootClient): boolean {
   return loader === 'etherboot' || (loader === 'none' && bootp);
 }
 
@@ -91,20 +89,19 @@ function nbiPath(node: string): string {
   return `/boot/${node}.nbi`;
 }
 
-/** Returns true if the action starts the image's kernel: all but `local` and `memtest` do. */
 export function startsKernel(action: BootAction): boolean {
   return action !== 'local' && action !== 'memtest';
 }
 
-/** Returns the path that the node mounts as its root. The image's version is part of it, so that a node keeps the image it booted until it boots again. */
+/** Returns the NFS root path. It includes the image version, so a node keeps its image until it reboots. */
 function exportPath(image: BootPlan['image']): string {
   return `/${image.name}/${image.version}`;
 }
 
-/** Returns the words that tell images/initramfs/init where the root is. */
+/** Returns the root arguments for images/initramfs/init. */
 function rootArgs(plan: BootPlan): readonly string[] {
   const { root } = plan;
-  // With `nocto` a file need not be asked for at every open, which halves the calls of a boot (nfs(5)); the root is this node's alone.
+  // `nocto` skips revalidation on open, halving a boot's NFS calls (nfs(5)). Safe because the root is private to the node.
   if (root.kind === 'nfs') return [`farm.root=${plan.server}:${exportPath(plan.image)},nocto`];
   const url = `${httpBase(plan)}${imagePath(plan.image)}/${root.file}`;
   return [`farm.root=ram:${url},sha256=${root.sha256},bytes=${root.bytes},overlay=${overlayPath(plan.node)}`];
@@ -117,7 +114,7 @@ function actionArgs({ action, node }: BootPlan): readonly string[] {
 
 export const consoleArgs: readonly string[] = ['console=ttyS0,115200', 'console=tty0'];
 
-/** Returns the word with which the initramfs offers a shell after a failure, if the profile has `console_login`. */
+/** With `console_login`, makes the initramfs offer a shell after a failure. */
 export function consoleLoginArgs({ consoleLogin }: Pick<BootPlan, 'consoleLogin'>): readonly string[] {
   return consoleLogin === true ? ['farm.console_login'] : [];
 }
@@ -126,7 +123,7 @@ export function serverArg({ server, httpPort }: Pick<BootPlan, 'server' | 'httpP
   return `farm.server=${server}${httpPort === 80 ? '' : `:${httpPort}`}`;
 }
 
-/** Returns the words of the kernel command line: those that images/initramfs/init reads, then the consoles, then the profile's, which win. */
+/** Returns arguments for images/initramfs/init, then the consoles, then the profile's, which take precedence. */
 export function kernelArguments(plan: BootPlan): readonly string[] {
   return [
     ...(plan.mac === undefined ? [] : [`BOOTIF=01-${plan.mac.replaceAll(':', '-')}`]),
@@ -139,18 +136,18 @@ export function kernelArguments(plan: BootPlan): readonly string[] {
   ];
 }
 
-/** Returns true for a word that ends a command or begins a comment in iPXE's scripts, where nothing can quote it. */
-export function isIpxeSyntax(word: string): boolean {
-  return /^(?:\|\||&&|;|#.*)$/.test(word);
+/** Tests for iPXE command separators and comments, which cannot be quoted. */
+export function isIpxeSyntax(arg: string): boolean {
+  return /^(?:\|\||&&|;|#.*)$/.test(arg);
 }
 
-/** Most bytes of a kernel command line: Linux cuts off the rest (COMMAND_LINE_SIZE of x86, with a zero at the end). */
-export const commandLineMost = 2047;
+/** x86 COMMAND_LINE_SIZE minus the NUL. Linux truncates longer lines. */
+export const maxCommandLineBytes = 2047;
 
 /** Returns the kernel command line. Throws `FarmError` `boot.command-line` if Linux would cut it off. */
 export function kernelCommandLine(plan: BootPlan): string {
   const line = kernelArguments(plan).join(' ');
   const length = Buffer.byteLength(line);
-  if (length <= commandLineMost) return line;
-  throw new FarmError('boot.command-line', `a kernel command line of ${length} bytes: Linux takes ${commandLineMost}`, "shorten the profile's kernel_args");
+  if (length <= maxCommandLineBytes) return line;
+  throw new FarmError('boot.command-line', `a kernel command line of ${length} bytes: Linux takes ${maxCommandLineBytes}`, "shorten the profile's kernel_args");
 }

@@ -1,11 +1,9 @@
-// Finds out whose menu a boot loader asks for: PXELINUX, GRUB and iPXE try one file name after the other.
-// The names are made of the machine's GUID, address and card: SYSLINUX doc/pxelinux.txt "Configuration"; GRUB grub-core/net/net.c
-// grub_net_search_config_file.
+// Maps the configuration file names that PXELINUX, GRUB and iPXE try to a machine, by GUID, IP or MAC address. See SYSLINUX doc/pxelinux.txt "Configuration" and grub_net_search_config_file in GRUB's grub-core/net/net.c.
 import { type Ipv4, ipv4FromBytes, type Mac, parseMac } from '../base/addresses.ts';
 
 export type MenuKind = 'ipxe' | 'autoexec' | 'pxelinux' | 'grub' | 'nbi';
 
-/** A kind of menu and the machine that it is for; `client` is the machine that asks. */
+/** `client` means the requesting machine. */
 export interface MenuRequest {
   readonly menu: MenuKind;
   readonly of:
@@ -16,36 +14,33 @@ export interface MenuRequest {
     | { readonly by: 'client' };
 }
 
-const named = /^boot\/([a-z0-9-]+)\.(ipxe|pxelinux|grub|nbi)$/i;
-/** Names of PXELINUX's and GRUB's menus, in any directory: loaders look in the one that they came from. */
+const nodeMenuPattern = /^boot\/([a-z0-9-]+)\.(ipxe|pxelinux|grub|nbi)$/i;
+/** Match in any directory, since loaders search the one they were loaded from. */
 const pxelinux = /^(?:.*\/)?pxelinux\.cfg\/([\w.-]+)$/;
 const grub = /^(?:.*\/)?grub\.cfg(?:-([\w.:-]+))?$/;
 
-/** Returns the menu that `path`, without a leading slash, stands for; undefined if it is the name of no menu. */
+/** Parses `path` (no leading slash); undefined if it does not name a menu. */
 export function menuRequest(path: string): MenuRequest | undefined {
-  const [, name, kind] = named.exec(path) ?? [];
+  const [, name, kind] = nodeMenuPattern.exec(path) ?? [];
   if (name !== undefined && kind !== undefined) {
-    const of = machine(name); // boot media know the machine's card only
+    const of = machineFromName(name); // boot media know only the MAC
     return { menu: menuKind(kind.toLowerCase()), of: of.by === 'mac' ? of : { by: 'name', name } };
   }
   if (/^(?:.*\/)?autoexec\.ipxe$/.test(path)) return { menu: 'autoexec', of: { by: 'client' } };
   const [, forPxelinux] = pxelinux.exec(path) ?? [];
-  if (forPxelinux !== undefined) return { menu: 'pxelinux', of: machine(forPxelinux) };
+  if (forPxelinux !== undefined) return { menu: 'pxelinux', of: machineFromName(forPxelinux) };
   const forGrub = grub.exec(path);
-  return forGrub === null ? undefined : { menu: 'grub', of: machine(forGrub[1] ?? '') };
+  return forGrub === null ? undefined : { menu: 'grub', of: machineFromName(forGrub[1] ?? '') };
 }
 
 function menuKind(extension: string): MenuKind {
   return extension === 'pxelinux' || extension === 'grub' || extension === 'nbi' ? extension : 'ipxe';
 }
 
-/**
- * Returns the machine that a whole name of a search order stands for: a GUID, hardware type and address, or an IPv4 address in hex. Any other name, such as
- * `default` or an address cut short, is for every machine of some group, and so for the one that asks.
- */
-function machine(name: string): MenuRequest['of'] {
+/** Parses a GUID, a hardware type and address, or a hex IPv4 address. Group names such as `default` or an address prefix resolve to the requesting client. */
+function machineFromName(name: string): MenuRequest['of'] {
   if (/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(name)) return { by: 'uuid', uuid: name.toLowerCase() };
-  const card = name.startsWith('01-') ? parseMac(name) : undefined;
-  if (card !== undefined) return { by: 'mac', mac: card };
+  const macAddress = name.startsWith('01-') ? parseMac(name) : undefined;
+  if (macAddress !== undefined) return { by: 'mac', mac: macAddress };
   return /^[0-9a-f]{8}$/i.test(name) ? { by: 'address', address: ipv4FromBytes(Buffer.from(name, 'hex')) } : { by: 'client' };
 }

@@ -1,4 +1,4 @@
-// Builds a node image and shows how far the build is: for `farm image build` and `farm demo`.
+// Builds a node image with progress output, for `farm image build` and `farm demo`.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../base/errors.ts';
@@ -6,22 +6,22 @@ import { withSlurm } from '../batch/slurm-image.ts';
 import { loadFarm } from '../farm/config/config.ts';
 import { imagesDirectory } from '../farm/config/directory.ts';
 import { recipeIn } from '../farm/images/own-recipes.ts';
-import { plainPrograms, snapshotName } from '../image/agent-snapshot.ts';
-import { squashfsFile } from '../image/built.ts';
+import { agentScripts, snapshotName } from '../image/agent-snapshot.ts';
+import { squashfsFile } from '../image/manifest.ts';
 import { buildImage } from '../image/making/build.ts';
-import { makeImageKey, readImageKey } from '../image/sign.ts';
+import { generateImageKey, readImageKey } from '../image/sign.ts';
 import { imageKeyFile } from '../server/node-files.ts';
 import { openInterrupts } from './interrupts.ts';
 import { agentDirectory } from './package.ts';
 import { openProgress } from './progress.ts';
 import { sizeText } from './text.ts';
 
-/** Builds the image of a recipe and makes it current. Ctrl-C ends the build and leaves the image that was current in place. */
+/** Builds an image and makes it current. Ctrl-C aborts and leaves the current image unchanged. */
 export async function buildWithProgress(farm: string, recipe: string, sign = false, kernel?: string): Promise<void> {
   const { batch } = loadFarm(farm);
   const keyPath = join(farm, imageKeyFile);
-  const signingKey = readImageKey(keyPath) ?? (sign ? makeImageKey(keyPath) : undefined);
-  const interrupts = openInterrupts(new FarmError('image.interrupted', 'interrupted; nothing has changed'), { secondEnds: true });
+  const signingKey = readImageKey(keyPath) ?? (sign ? generateImageKey(keyPath) : undefined);
+  const interrupts = openInterrupts(new FarmError('image.interrupted', 'interrupted; nothing has changed'), { exitOnSecondSignal: true });
   const started = Date.now();
   const progress = openProgress(process.stdout);
   try {
@@ -33,7 +33,7 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
       signingKey,
       agent: {
         script: join(agentDirectory, 'farm-snapshot.cjs'),
-        name: snapshotName(plainPrograms.map((name) => readFileSync(join(agentDirectory, name)))),
+        name: snapshotName(agentScripts.map((name) => readFileSync(join(agentDirectory, name)))),
       },
       signal: interrupts.signal,
       onProgress: progress.show,

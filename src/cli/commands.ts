@@ -1,9 +1,7 @@
-// Lists the commands of farm in the order of --help, and loads only the files of those that are asked for.
-// Loading all commands takes most of the time that farm needs to start (docs/decisions/startup.md).
+// Lists farm's commands in --help order and loads them on demand. Loading all would dominate startup time (docs/decisions/startup.md).
 import type { Command } from 'commander';
 
-/** Loads the function that makes a command, by the command's name. */
-const makers: Readonly<Record<string, () => Promise<() => Command>>> = {
+const commandLoaders: Readonly<Record<string, () => Promise<() => Command>>> = {
   init: async () => (await import('./server/init.ts')).initCommand,
   image: async () => (await import('./images/image.ts')).imageCommand,
   'add-node': async () => (await import('./nodes/add-node.ts')).addNodeCommand,
@@ -42,25 +40,25 @@ const makers: Readonly<Record<string, () => Promise<() => Command>>> = {
   unit: async () => (await import('./server/unit.ts')).unitCommand,
 };
 
-export const commandNames: readonly string[] = Object.keys(makers);
+export const commandNames: readonly string[] = Object.keys(commandLoaders);
 
-/** Loads and makes the commands in `names`, in the order of --help. */
-export function commandsFor(names: readonly string[]): Promise<readonly Command[]> {
-  const wanted = Object.entries(makers).filter(([name]) => names.includes(name));
-  return Promise.all(wanted.map(async ([, maker]) => (await maker())()));
+/** Loads the named commands, in --help order. */
+export function loadCommands(names: readonly string[]): Promise<readonly Command[]> {
+  const wanted = Object.entries(commandLoaders).filter(([name]) => names.includes(name));
+  return Promise.all(wanted.map(async ([, load]) => (await load())()));
 }
 
-/** Returns the commands that have to be loaded for `words`, the arguments of farm; none for `farm --help` and wrong names, which need only outlines. */
-export function wantedCommands(words: readonly string[]): readonly string[] {
-  const at = commandAt(words);
-  const name = words[at] === 'help' ? words[at + 1] : words[at];
-  if (name === 'man') return commandNames; // its pages have all words of all commands
+/** Returns the commands to load for a command line. `farm --help` and unknown names need only outlines. */
+export function wantedCommands(args: readonly string[]): readonly string[] {
+  const at = commandIndex(args);
+  const name = args[at] === 'help' ? args[at + 1] : args[at];
+  if (name === 'man') return commandNames; // needs the help text of every command
   return name !== undefined && commandNames.includes(name) ? [name] : [];
 }
 
-/** Returns the index of the command's name, behind the options of farm itself: `-C DIR`, `-CDIR`, `--directory DIR`, `--directory=DIR`. */
-function commandAt(words: readonly string[]): number {
+/** Returns the index of the command name, skipping `-C DIR`, `-CDIR`, `--directory DIR` and `--directory=DIR`. */
+function commandIndex(args: readonly string[]): number {
   let at = 0;
-  while (words[at]?.startsWith('-') === true) at += words[at] === '-C' || words[at] === '--directory' ? 2 : 1;
+  while (args[at]?.startsWith('-') === true) at += args[at] === '-C' || args[at] === '--directory' ? 2 : 1;
   return at;
 }

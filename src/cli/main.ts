@@ -1,38 +1,34 @@
-// The farm command: reads the arguments, runs one command, and sets the exit status.
-// Exit status: 0 done, 1 the answer is no, 2 could not do it.
+// Entry point of the farm command. Exit status: 0 success, 1 negative result, 2 error.
 import { Command, CommanderError } from 'commander';
-import { commandsFor, wantedCommands } from './commands.ts';
+import { loadCommands, wantedCommands } from './commands.ts';
 import { exitStatus, failureJson, failureText } from './failure-text.ts';
-import { commandOf, readOutlines } from './help/outline.ts';
+import { stubCommand, readOutlines } from './help/outline.ts';
 import { version } from './package.ts';
 
-/** Makes the program with all its commands, of which only the wanted one is loaded. */
+/** Builds the command tree. Only the requested command is loaded; the others are stubs. */
 async function farmProgram(): Promise<Command> {
   const program = new Command('farm')
-    .description('Turns a pile of diskless PCs and this server into one cluster.')
-    .option('-C, --directory <dir>', 'the farm directory (default: $FARM_DIR, or upwards from here)')
+    .description('Provision diskless PCs over the network and run them as one cluster.')
+    .option('-C, --directory <dir>', 'farm directory (default: $FARM_DIR, or search upwards from the current directory)')
     .version(version(), '-V, --version')
     .enablePositionalOptions()
     .showHelpAfterError('(farm --help shows all commands)')
     .exitOverride();
-  const loaded = await commandsFor(wantedCommands(process.argv.slice(2)));
+  const loaded = await loadCommands(wantedCommands(process.argv.slice(2)));
   for (const outline of readOutlines()) {
-    program.addCommand(inheriting(loaded.find((command) => command.name() === outline.name) ?? commandOf(outline), program));
+    program.addCommand(inheritSettings(loaded.find((command) => command.name() === outline.name) ?? stubCommand(outline), program));
   }
   return program;
 }
 
-/**
- * Gives a command and all commands below it the settings of `above`: commander passes them down one level only, and wrong usage of `farm node list` has to
- * end with 2 as well.
- */
-function inheriting(command: Command, above: Command): Command {
-  command.copyInheritedSettings(above);
-  for (const below of command.commands) inheriting(below, command);
+/** Copies settings recursively. Commander propagates only one level, but a usage error in `farm node list` must also exit with 2. */
+function inheritSettings(command: Command, parent: Command): Command {
+  command.copyInheritedSettings(parent);
+  for (const subcommand of command.commands) inheritSettings(subcommand, command);
   return command;
 }
 
-// A reader that stops early (`farm status | head -1`) is no error.
+// A closed pipe (`farm status | head -1`) is not an error.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 2));
 
 let asJson = false;

@@ -1,12 +1,12 @@
-// Arguments that choose nodes: names, ranges, tags and profiles, the same in every command.
+// Node selection arguments shared by all commands: names, ranges, tags and profiles.
 import type { Command } from 'commander';
 import { FarmError } from '../base/errors.ts';
-import { everyNode } from '../farm/config/doubts.ts';
+import { everyNode } from '../farm/config/warnings.ts';
 import type { Farm, Node } from '../farm/config/farm.ts';
 import { selectNodes } from '../farm/select-nodes.ts';
-import { several } from './options.ts';
+import { collectRepeated } from './options.ts';
 
-export const nodesArgument = 'names, ranges (n[01-20,33]), patterns (n*), @tag, %profile or all, joined by , ! & ^';
+export const nodesArgument = 'names, ranges (n[01-20,33]), patterns (n*), @tag, %profile or all; combine with , ! & ^';
 
 export interface ExcludeOption {
   readonly exclude: readonly string[];
@@ -14,11 +14,11 @@ export interface ExcludeOption {
 
 /** Adds the option `-x SET`, which may be given several times. */
 export function withExclude(command: Command): Command {
-  return command.option('-x, --exclude <nodes>', 'without these', several, []);
+  return command.option('-x, --exclude <nodes>', 'exclude these nodes (repeatable)', collectRepeated, []);
 }
 
 /** Returns the nodes of `sets`, or all nodes if there are no sets. */
-export function someOrAll({ exclude }: ExcludeOption, sets: readonly string[]): (farm: Farm) => readonly Node[] {
+export function chosenOrAllNodes({ exclude }: ExcludeOption, sets: readonly string[]): (farm: Farm) => readonly Node[] {
   return (farm) => selectNodes(farm, sets.length === 0 ? [everyNode] : sets, exclude);
 }
 
@@ -26,7 +26,7 @@ export function someOrAll({ exclude }: ExcludeOption, sets: readonly string[]): 
 export function chosenNodes({ exclude }: ExcludeOption, sets: readonly string[]): (farm: Farm) => readonly Node[] {
   return (farm) => {
     const nodes = selectNodes(farm, sets, exclude);
-    if (nodes.length === 0) throw new FarmError('nodes.none', 'no node is left', 'farm node list NODES shows what a set is');
+    if (nodes.length === 0) throw new FarmError('nodes.none', 'no node is left', 'check the selection with: farm node list NODES');
     return nodes;
   };
 }

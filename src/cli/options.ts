@@ -1,4 +1,4 @@
-// Reads what commands are given: the farm's directory, and arguments that are addresses, numbers or identifiers.
+// Parsers for the farm directory and for address, number and identifier arguments.
 import { type Command, InvalidArgumentError } from 'commander';
 import { type Cidr, type Ipv4, parseCidr, parseIpv4 } from '../base/addresses.ts';
 import { findFarmDirectory } from '../farm/config/directory.ts';
@@ -10,13 +10,12 @@ export function farmDirectory(command: Command): string {
   return findFarmDirectory(directory, process.env['FARM_DIR'], process.cwd());
 }
 
-/** The command `farm` itself, which all commands are below. */
-export function programOf(command: Command): Command {
-  return command.parent === null ? command : programOf(command.parent);
+export function rootCommand(command: Command): Command {
+  return command.parent === null ? command : rootCommand(command.parent);
 }
 
 /** Collects the values of an option that may be given several times. */
-export function several(value: string, earlier: readonly string[]): readonly string[] {
+export function collectRepeated(value: string, earlier: readonly string[]): readonly string[] {
   return [...earlier, value];
 }
 
@@ -32,11 +31,11 @@ export function cidrArgument(text: string): Cidr {
   return address;
 }
 
-/** Reads a whole number from `least` to `most`. */
-export function numberArgument(least: number, most: number): (text: string) => number {
+/** Returns a parser for integers from `min` to `max`. */
+export function numberArgument(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = Number(text);
-    if (!/^\d+$/.test(text) || value < least || value > most) throw new InvalidArgumentError(`Write a whole number from ${least} to ${most}.`);
+    if (!/^\d+$/.test(text) || value < min || value > max) throw new InvalidArgumentError(`Write a whole number from ${min} to ${max}.`);
     return value;
   };
 }
@@ -53,6 +52,6 @@ export function relayIdArgument(text: string): Buffer {
   return parseRelayId(text) ?? refuse('Write text, or hex: before hex digits, 1 to 255 bytes.');
 }
 
-function refuse(remedy: string): never {
-  throw new InvalidArgumentError(remedy);
+function refuse(hint: string): never {
+  throw new InvalidArgumentError(hint);
 }

@@ -1,4 +1,4 @@
-// Finds the program's own files: templates, recipes and the node agent, which lie beside dist/. `farm --version` loads this file.
+// Locates farm's installed files: templates, recipes and the node agent. Loaded by `farm --version`.
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { delimiter, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -6,13 +6,13 @@ import { FarmError, WireError } from '../base/errors.ts';
 import { fields, readJson, text } from '../base/fields.ts';
 
 /** The package's top directory, from dist/cli/ and from src/cli/ alike. */
-const top = fileURLToPath(new URL('../..', import.meta.url));
+const packageRoot = fileURLToPath(new URL('../..', import.meta.url));
 
-export const builtinOverlay: string = join(top, 'templates', 'root');
-export const commandPath: string = join(top, 'bin', 'farm');
-export const agentDirectory: string = join(top, 'dist', 'agent');
-export const pageDirectory: string = join(top, 'dist', 'page', 'files');
-export const outlinesFile: string = join(top, 'dist', 'cli', 'outlines.json');
+export const builtinOverlay: string = join(packageRoot, 'templates', 'root');
+export const commandPath: string = join(packageRoot, 'bin', 'farm');
+export const agentDirectory: string = join(packageRoot, 'dist', 'agent');
+export const pageDirectory: string = join(packageRoot, 'dist', 'page', 'files');
+export const outlinesFile: string = join(packageRoot, 'dist', 'cli', 'outlines.json');
 
 /** Returns how to call this program from the working directory: `farm` if it is installed, or its path. */
 export function commandName(): string {
@@ -25,12 +25,12 @@ export function commandName(): string {
 
 /** Reads the template of the iPXE script. */
 export function scriptTemplate(): { readonly text: string; readonly origin: string } {
-  const origin = join(top, 'templates', 'boot', 'node.ipxe.hbs');
+  const origin = join(packageRoot, 'templates', 'boot', 'node.ipxe.hbs');
   return { origin, text: readFileSync(origin, 'utf8') };
 }
 
 export function version(): string {
-  return readProgramFile(join(top, 'package.json'), (value) => text(fields(value, 'the package'), 'version'));
+  return readProgramFile(join(packageRoot, 'package.json'), (value) => text(fields(value, 'the package'), 'version'));
 }
 
 /** Reads a JSON file that belongs to the program. Throws `FarmError` `program.damaged`. */

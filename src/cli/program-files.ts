@@ -7,10 +7,9 @@ import { fileBody } from '../overlay/sources.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { agentDirectory } from './package.ts';
 
-/** Names of the tools in farm-tools.mjs. templates/root/usr/lib/farm/start looks at the name that it was called by. */
+/** Tools in farm-tools.mjs. templates/root/usr/lib/farm/start dispatches on its invocation name. */
 const toolNames: readonly string[] = ['setpe', 'showmap', 'mosctl', 'mosmon', 'mps', 'mtop', 'migrate', 'why'];
 
-/** Returns the files that every node gets and that are in no template directory: the agent and its tools. */
 export function programFiles(): readonly OverlayFile[] {
   const common = { mode: 0o755, uid: 0, gid: 0 };
   const links = (program: string, names: readonly string[]) =>

@@ -1,16 +1,15 @@
-// Shows the progress of long work: one line that is drawn over on a terminal, one line for each step elsewhere.
+// Progress display: one updating line on a terminal, otherwise a line per step.
 
 export interface Progress {
-  /** Shows a step; `fraction` is the part of the step that is done, 0 to 1, where it is known. */
+  /** Shows a step, with its completed `fraction` (0 to 1) if known. */
   show(step: string, detail?: string, fraction?: number): void;
-  /** Prints a line that stays. */
+  /** Prints a permanent line. */
   done(line: string): void;
-  /** Leaves the terminal as it was. */
+  /** Clears the progress line. */
   close(): void;
 }
 
-/** Pause between two drawings on a terminal, in milliseconds. */
-const drawInterval = 100;
+const redrawIntervalMs = 100;
 
 export function openProgress(out: NodeJS.WriteStream): Progress {
   let last = '';
@@ -26,7 +25,7 @@ export function openProgress(out: NodeJS.WriteStream): Progress {
         clear();
         if (!out.isTTY) out.write(`${step}\n`);
         last = step;
-      } else if (Date.now() - drawnAt < drawInterval) {
+      } else if (Date.now() - drawnAt < redrawIntervalMs) {
         return;
       }
       if (!out.isTTY) return;

@@ -1,5 +1,5 @@
-// The texts that several commands print alike: tables, sizes, spans of time, and names that come from elsewhere.
-import type { OverlayFault } from '../farm/published/farm-overlay.ts';
+// Output formatting shared by commands: tables, sizes, durations and untrusted names.
+import type { OverlayProblem } from '../farm/published/farm-overlay.ts';
 
 /** Returns lines with columns as wide as their widest cell, two blanks apart. */
 export function table(rows: readonly (readonly string[])[]): string {
@@ -29,25 +29,25 @@ export function sizeText(bytes: number): string {
   return `${value < 10 && unit !== '' ? value.toFixed(1) : Math.round(value)}${unit}`;
 }
 
-/** Writes a span of milliseconds in one unit, from seconds to days: `90 s`, `3 h`. */
-export function spanText(milliseconds: number): string {
+/** Uses a single unit, from seconds to days: `90 s`, `3 h`. */
+export function formatDuration(milliseconds: number): string {
   const seconds = Math.max(0, Math.round(milliseconds / 1000));
   if (seconds < 120) return `${seconds} s`;
   if (seconds < 7200) return `${Math.round(seconds / 60)} min`;
   return seconds < 172_800 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} d`;
 }
 
-/** Reads a path that holds one character for each byte, as trees and images keep paths: most names are UTF-8. */
+/** Decodes as UTF-8 a path stored with one character per byte, as in trees and images. */
 export function decodedPath(path: string): string {
   return Buffer.from(path, 'latin1').toString();
 }
 
-/** Replaces characters that could move the terminal's cursor or turn the direction of its text. */
+/** Replaces control and bidirectional formatting characters. */
 export function printable(text: string): string {
   return text.replace(/[\p{Cc}\p{Cf}]/gu, '?');
 }
 
-/** Writes which file of the overlays cannot be used, what nodes get instead, and the remedy. */
-export function faultText({ error, hint, kept }: OverlayFault): string {
+/** Formats an overlay error, the fallback that nodes get, and the hint. */
+export function formatOverlayError({ error, hint, kept }: OverlayProblem): string {
   return `  ${error}\n    nodes get ${kept}${hint === undefined ? '' : `; ${hint}`}\n`;
 }

@@ -1,33 +1,33 @@
 // Composes a datagram: claims that have to be passed on, this node's entry, and the freshest entries of others that fit.
 import { type Entry, entryBytes } from './entry.ts';
-import { type Claim, claimsBytes, type Gossip, roomFor } from './gossip.ts';
+import { type Claim, claimsBytes, type Gossip, maxPayloadBytes } from './gossip.ts';
 import type { MemberTable, Outgoing } from './members.ts';
 
 /** Most claims in a datagram: ten leave room for fourteen or fifteen entries. */
-export const claimsMax = 10;
-/** Times that a claim is passed on for each doubling of the cluster: enough that all hear of it (SWIM 4.1, lambda = 2). */
-const repeats = 2;
+export const maxClaims = 10;
+/** Retransmissions per doubling of the cluster size, enough to reach every node (SWIM 4.1, lambda = 2). */
+const retransmitFactor = 2;
 
 /** Returns the datagram for `outgoing` at `now`, and counts its claims as sent. */
-export function compose(table: MemberTable, outgoing: Outgoing, now: number): Gossip {
+export function composeGossip(table: MemberTable, outgoing: Outgoing, now: number): Gossip {
   const { cluster, self } = table;
   const { kind, recipient } = outgoing;
   const member = table.members.get(recipient);
   table.sequence += 1;
   const claims = claimsFor(table, recipient);
-  const entries = window(table, recipient, roomFor(cluster) - claimsBytes(claims.length), now);
+  const entries = selectEntries(table, recipient, maxPayloadBytes(cluster) - claimsBytes(claims.length), now);
   const head = { kind, cluster, sender: self, recipient, incarnation: table.incarnation, sequence: table.sequence };
   return { ...head, echo: outgoing.echo ?? member?.incarnation ?? 0, subject: outgoing.subject ?? self, claims, entries };
 }
 
-/** Chooses the claims. The first is about the recipient itself, which can deny it if it is wrong. */
+/** Selects the claims. One about the recipient goes first, so that it can refute it. */
 function claimsFor(table: MemberTable, recipient: number): Claim[] {
   const claims: Claim[] = [];
   const about = table.members.get(recipient);
   if (about !== undefined && about.state !== 'alive' && about.state !== 'unknown') claims.push(claimOf(about, about.state));
-  const limit = Math.ceil(repeats * Math.log2(table.live.length + 2));
-  for (const queue of [table.urgent, table.calm]) {
-    for (const id of [...first(queue, claimsMax - claims.length)]) {
+  const limit = Math.ceil(retransmitFactor * Math.log2(table.live.length + 2));
+  for (const queue of [table.urgent, table.routine]) {
+    for (const id of [...first(queue, maxClaims - claims.length)]) {
       const sent = (queue.get(id) ?? 0) + 1;
       queue.delete(id);
       if (sent < limit) queue.set(id, sent);
@@ -52,14 +52,11 @@ function claimOf({ id, incarnation, refutation }: Omit<Claim, 'state'>, state: C
   return { id, state, incarnation, refutation };
 }
 
-/**
- * Chooses the entries that fit into `room` bytes: this node's own, and the freshest of the others. The recipient knows its own best, and dead nodes have no
- * load.
- */
-function window(table: MemberTable, recipient: number, room: number, now: number): Entry[] {
+/** Fills `maxBytes` with this node's entry and the freshest others, skipping the recipient and dead nodes. */
+function selectEntries(table: MemberTable, recipient: number, maxBytes: number, now: number): Entry[] {
   const { self: id, incarnation, refutation, beat, facts } = table;
   const entries: Entry[] = [{ id, incarnation, refutation, beat, age: Math.max(0, now - table.beatAt), facts }];
-  let left = room - entryBytes(facts);
+  let left = maxBytes - entryBytes(facts);
   for (const other of table.fresh) {
     const member = table.members.get(other);
     if (member?.facts === undefined || other === recipient || !table.liveAt.has(other)) continue;

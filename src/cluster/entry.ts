@@ -6,7 +6,7 @@
 //   measured only: load u32 | utilization u16, 1/10,000 | memory 5 x u32, in 4096-byte pages | rates 4 x u32, in 16 bytes a second | pressure 3 x u16, 1/100 %
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
-import { nodeIdMax } from './map/map.ts';
+import { maxNodeId } from './map/map.ts';
 
 /** The settings that an administrator can make for a node, as in openMosix's mosctl(1). `expel` sends guests away. */
 export interface AdminFlags {
@@ -25,9 +25,9 @@ export const noFlags: AdminFlags = { stay: false, lstay: false, block: false, qu
 
 /** The values that a node measures once a round. */
 export interface Measures {
-  /** Load in openMosix's units: 100 is one process that always runs, on a machine that is one standard processor. */
+  /** In openMosix units: 100 is one always-runnable process on one standard CPU. */
   readonly load: number;
-  /** Part of all processors' time in which they worked, 0 to 1. */
+  /** Busy fraction across all CPUs, 0 to 1. */
   readonly utilization: number;
   /** Bytes of memory. `free` is the kernel's MemAvailable; `usable` is the part of it that a guest may take. */
   readonly memory: { readonly total: number; readonly free: number; readonly usable: number; readonly swapTotal: number; readonly swapFree: number };
@@ -37,34 +37,34 @@ export interface Measures {
   readonly pressure: { readonly cpu: number; readonly memory: number; readonly io: number };
 }
 
-/** The facts that a node tells about itself. */
-export interface Facts {
+/** State that a node advertises. */
+export interface NodeFacts {
   readonly flags: AdminFlags;
   /** Number of processes of other nodes that run here. */
   readonly guests: number;
   /** Version of the node's agent: three numbers of at most 255. */
   readonly version: string;
-  /** Speed of a processor; the standard processor has 10,000 (cluster/load.ts). */
+  /** Per-CPU speed; the standard CPU is 10,000 (cluster/load.ts). */
   readonly speed: number;
-  /** Processors online, at least 1. */
+  /** Online CPUs, at least 1. */
   readonly cpus: number;
   /** The measured values; undefined for a quiet node. */
   readonly measures: Measures | undefined;
 }
 
-/** The facts of a node, with the moment at which the node told them. */
+/** A versioned snapshot of a node's facts. */
 export interface Entry {
   /** Id of the node, 1 to 65535. */
   readonly id: number;
-  /** Number of the agent's start; it grows with each start. */
+  /** Increases with each agent start. */
   readonly incarnation: number;
-  /** Number of false reports of its death that the node has denied in this incarnation. */
+  /** Failure claims that the node has refuted in this incarnation. */
   readonly refutation: number;
-  /** Number of the round in which the node made these facts. */
+  /** Heartbeat: the round in which the facts were collected. */
   readonly beat: number;
   /** Age of the facts in milliseconds, as far as the sender can tell. */
   readonly age: number;
-  readonly facts: Facts;
+  readonly facts: NodeFacts;
 }
 
 const measuredBit = 0x80;
@@ -76,40 +76,40 @@ const bareBytes = 32;
 const measuresBytes = 48;
 
 /** Returns the number of bytes that `writeEntry` writes. */
-export function entryBytes(facts: Facts): number {
+export function entryBytes(facts: NodeFacts): number {
   return facts.measures === undefined ? bareBytes : bareBytes + measuresBytes;
 }
 
-/** Writes an entry; numbers too large for their field become its largest. */
+/** Writes an entry, clamping numbers to their field size. */
 export function writeEntry(writer: ByteWriter, entry: Entry): void {
   const { facts } = entry;
   writer.u16(entry.id);
   writer.u64(BigInt(entry.incarnation));
   writer.u16(Math.min(entry.refutation, u16Max));
   writer.u32(entry.beat);
-  writer.u32(whole(entry.age, u32Max));
+  writer.u32(clampToUint(entry.age, u32Max));
   writer.u8(flagBits(facts.flags) | (facts.measures === undefined ? 0 : measuredBit));
-  writer.u16(whole(facts.guests, u16Max));
+  writer.u16(clampToUint(facts.guests, u16Max));
   for (const part of versionParts(facts.version)) writer.u8(part);
-  writer.u32(whole(facts.speed, u32Max));
-  writer.u16(whole(facts.cpus, u16Max));
+  writer.u32(clampToUint(facts.speed, u32Max));
+  writer.u16(clampToUint(facts.cpus, u16Max));
   if (facts.measures !== undefined) writeMeasures(writer, facts.measures);
 }
 
 function writeMeasures(writer: ByteWriter, { load, utilization, memory, rates, pressure }: Measures): void {
-  writer.u32(whole(load, u32Max));
-  writer.u16(whole(utilization * 10_000, u16Max));
+  writer.u32(clampToUint(load, u32Max));
+  writer.u16(clampToUint(utilization * 10_000, u16Max));
   const { total, free, usable, swapTotal, swapFree } = memory;
   for (const bytes of [total, free, usable, swapTotal, swapFree]) writer.u32(Math.min(Math.floor(bytes / pageBytes), u32Max));
   const { networkIn, networkOut, diskRead, diskWrite } = rates;
-  for (const rate of [networkIn, networkOut, diskRead, diskWrite]) writer.u32(whole(rate / rateUnit, u32Max));
-  for (const percent of [pressure.cpu, pressure.memory, pressure.io]) writer.u16(whole(percent * 100, u16Max));
+  for (const rate of [networkIn, networkOut, diskRead, diskWrite]) writer.u32(clampToUint(rate / rateUnit, u32Max));
+  for (const percent of [pressure.cpu, pressure.memory, pressure.io]) writer.u16(clampToUint(percent * 100, u16Max));
 }
 
 /** Reads an entry. Throws `WireError` `short` or `entry.…`. */
 export function readEntry(reader: ByteReader): Entry {
   const id = readId(reader);
-  const incarnation = readSafe(reader);
+  const incarnation = readSafeInteger(reader);
   const refutation = reader.u16();
   const beat = reader.u32();
   const age = reader.u32();
@@ -119,7 +119,7 @@ export function readEntry(reader: ByteReader): Entry {
   const speed = reader.u32();
   const at = reader.offset;
   const cpus = reader.u16();
-  if (cpus === 0) throw new WireError('entry.cpus', at, `node ${id} without processors`);
+  if (cpus === 0) throw new WireError('entry.cpus', at, `node ${id} has no CPUs`);
   if (speed === 0) throw new WireError('entry.speed', at - 4, `node ${id} without speed`);
   const measures = (bits & measuredBit) === 0 ? undefined : readMeasures(reader);
   return { id, incarnation, refutation, beat, age, facts: { flags: flagsOf(bits), guests, version, speed, cpus, measures } };
@@ -142,12 +142,12 @@ function readMeasures(reader: ByteReader): Measures {
 
 export function readId(reader: ByteReader): number {
   const id = reader.u16();
-  if (id < 1 || id > nodeIdMax) throw new WireError('entry.id', reader.offset - 2, `${id} is not a node id`);
+  if (id < 1 || id > maxNodeId) throw new WireError('entry.id', reader.offset - 2, `${id} is not a node id`);
   return id;
 }
 
 /** Reads a 64-bit number that JavaScript can hold exactly. */
-export function readSafe(reader: ByteReader): number {
+export function readSafeInteger(reader: ByteReader): number {
   const value = Number(reader.u64());
   if (!Number.isSafeInteger(value)) throw new WireError('entry.range', reader.offset - 8, `${value} is too large`);
   return value;
@@ -161,17 +161,17 @@ function flagsOf(bits: number): AdminFlags {
   return flagsWhere((name) => (bits & (1 << flagNames.indexOf(name))) !== 0);
 }
 
-/** Returns flags, of which those are set for which `has` returns true. */
+/** Builds flags from a predicate. */
 export function flagsWhere(has: (name: keyof AdminFlags) => boolean): AdminFlags {
   return { stay: has('stay'), lstay: has('lstay'), block: has('block'), quiet: has('quiet'), nomfs: has('nomfs'), expel: has('expel') };
 }
 
 /** Reads `1.2.3-beta` as [1, 2, 3]. */
 function versionParts(version: string): readonly [number, number, number] {
-  const [major = 0, minor = 0, patch = 0] = version.split(/[.+-]/, 3).map((part) => whole(Number(part), 255));
+  const [major = 0, minor = 0, patch = 0] = version.split(/[.+-]/, 3).map((part) => clampToUint(Number(part), 255));
   return [major, minor, patch];
 }
 
-function whole(value: number, most: number): number {
-  return Number.isFinite(value) && value > 0 ? Math.min(Math.round(value), most) : 0;
+function clampToUint(value: number, max: number): number {
+  return Number.isFinite(value) && value > 0 ? Math.min(Math.round(value), max) : 0;
 }

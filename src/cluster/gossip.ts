@@ -10,23 +10,20 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
-import { type Entry, entryBytes, readEntry, readId, readSafe, writeEntry } from './entry.ts';
+import { type Entry, entryBytes, readEntry, readId, readSafeInteger, writeEntry } from './entry.ts';
 
-/** Bytes of the longest datagram: it fits into an Ethernet frame with its IP and UDP headers and those of a tunnel, so that it is never fragmented. */
-export const gossipBytesMax = 1400;
+/** Fits one Ethernet frame with IP, UDP and tunnel headers, so it is never fragmented. */
+export const maxGossipBytes = 1400;
 
-/** Characters of a cluster's name, enough for a farm's name. */
-const clusterNameMax = 32;
+/** Long enough for any farm name. */
+const maxClusterNameLength = 32;
 const magic = 0x4641524d; // "FARM"
 const version = 2;
 export const macBytes = 16;
 const fixedBytes = 4 + 1 + 1 + 1 + 2 + 2 + 8 + 8 + 4 + 2 + 1 + 1 + macBytes;
 const claimBytes = 13;
 
-/**
- * Kinds of datagrams. New ones may only be appended, because nodes of two versions meet while a farm is being updated. `push`: news, to be answered with
- * `ack`; `ask`: a request to find out whether `subject` lives; `relay`: `subject` has just spoken to the sender; `leave`: the sender leaves.
- */
+/** Append only: versions are mixed during an upgrade. `push`: state update, answered by `ack`; `ask`: request to probe `subject`; `relay`: `subject` just replied to the sender; `leave`: the sender is leaving. */
 const kinds = ['push', 'ack', 'ask', 'relay', 'leave'] as const;
 export type Kind = (typeof kinds)[number];
 
@@ -46,7 +43,7 @@ export interface Gossip {
   readonly kind: Kind;
   readonly cluster: string;
   readonly sender: number;
-  /** The node that the datagram was made for; others must not take it. */
+  /** Other nodes must ignore the datagram. */
   readonly recipient: number;
   /** Incarnation of the sender. */
   readonly incarnation: number;
@@ -63,12 +60,12 @@ export interface Gossip {
 
 /** Returns true if a cluster may have this name: 1 to 32 letters, digits, dots and hyphens. */
 export function isClusterName(text: string): boolean {
-  return text.length <= clusterNameMax && /^[a-z0-9][a-z0-9.-]*$/i.test(text);
+  return text.length <= maxClusterNameLength && /^[a-z0-9][a-z0-9.-]*$/i.test(text);
 }
 
-/** Returns the bytes that claims and entries may take together. */
-export function roomFor(cluster: string): number {
-  return gossipBytesMax - fixedBytes - cluster.length;
+/** Space available for claims and entries. */
+export function maxPayloadBytes(cluster: string): number {
+  return maxGossipBytes - fixedBytes - cluster.length;
 }
 
 export function claimsBytes(count: number): number {
@@ -81,9 +78,9 @@ export function gossipBytes(gossip: Gossip): number {
   return fixedBytes + gossip.cluster.length + body;
 }
 
-/** Returns the datagram. The caller has to make sure that it fits (`roomFor`). */
+/** The caller must stay within `maxPayloadBytes`. */
 export function encodeGossip(gossip: Gossip, key: Buffer): Buffer {
-  const writer = new ByteWriter(gossipBytesMax);
+  const writer = new ByteWriter(maxGossipBytes);
   writer.u32(magic);
   writer.u8(version);
   writer.u8(kinds.indexOf(gossip.kind) + 1);
@@ -104,27 +101,24 @@ export function encodeGossip(gossip: Gossip, key: Buffer): Buffer {
     writer.u16(refutation);
   }
   for (const entry of gossip.entries) writeEntry(writer, entry);
-  writer.put(authenticate(writer.bytes(), key));
+  writer.put(computeHmac(writer.bytes(), key));
   return Buffer.from(writer.bytes());
 }
 
-/**
- * Reads and authenticates a datagram made with one of `keys`. Throws `WireError` with `short`, `gossip.…` or `entry.…`; no byte behind the header is read
- * before the HMAC is checked.
- */
+/** Decodes a datagram signed with one of `keys`, checking the HMAC before reading past the header. Throws `WireError` with `short`, `gossip.…` or `entry.…`. */
 export function decodeGossip(bytes: Buffer, keys: readonly Buffer[]): Gossip {
-  const reader = openSealed(bytes, magic, version, 'gossip');
+  const reader = openDatagram(bytes, magic, version, 'gossip');
   const kind = kinds[reader.u8() - 1];
   const cluster = readCluster(reader);
-  if (!isSealed(bytes, keys)) throw new WireError('gossip.key', reader.end, `made with another key than ours, for cluster ${cluster}`);
+  if (!hasValidHmac(bytes, keys)) throw new WireError('gossip.key', reader.end, `made with another key than ours, for cluster ${cluster}`);
   if (kind === undefined) throw new WireError('gossip.kind', 5, `kind ${bytes[5]} of datagram is unknown`);
   const head = {
     kind,
     cluster,
     sender: readId(reader),
     recipient: readId(reader),
-    incarnation: readSafe(reader),
-    echo: readSafe(reader),
+    incarnation: readSafeInteger(reader),
+    echo: readSafeInteger(reader),
     sequence: reader.u32(),
     subject: readId(reader),
   };
@@ -139,41 +133,41 @@ export function decodeGossip(bytes: Buffer, keys: readonly Buffer[]): Gossip {
   return { ...head, claims, entries };
 }
 
-/** Returns a reader of the bytes between magic and version, and the HMAC. */
-export function openSealed(bytes: Buffer, wanted: number, known: number, what: string): ByteReader {
-  if (bytes.length > gossipBytesMax) throw new WireError(`${what}.long`, gossipBytesMax, `${bytes.length} bytes are no ${what}`);
+/** Checks length, magic and version, and returns a reader for the rest up to the HMAC. */
+export function openDatagram(bytes: Buffer, expectedMagic: number, expectedVersion: number, what: string): ByteReader {
+  if (bytes.length > maxGossipBytes) throw new WireError(`${what}.long`, maxGossipBytes, `${bytes.length} bytes is too long for ${what}`);
   const reader = new ByteReader(bytes, 0, Math.max(0, bytes.length - macBytes));
-  if (reader.u32() !== wanted) throw new WireError(`${what}.magic`, 0, `not ${what}`);
+  if (reader.u32() !== expectedMagic) throw new WireError(`${what}.magic`, 0, `not ${what}`);
   const sent = reader.u8();
-  if (sent !== known) throw new WireError(`${what}.version`, 4, `version ${sent} of ${what}, this node speaks ${known}`);
+  if (sent !== expectedVersion) throw new WireError(`${what}.version`, 4, `version ${sent} of ${what}, this node speaks ${expectedVersion}`);
   return reader;
 }
 
 /** Returns true if the HMAC at the end of `bytes` was made with one of `keys`. */
-export function isSealed(bytes: Buffer, keys: readonly Buffer[]): boolean {
+export function hasValidHmac(bytes: Buffer, keys: readonly Buffer[]): boolean {
   const [body, mac] = [bytes.subarray(0, bytes.length - macBytes), bytes.subarray(bytes.length - macBytes)];
-  return keys.some((key) => timingSafeEqual(authenticate(body, key), mac));
+  return keys.some((key) => timingSafeEqual(computeHmac(body, key), mac));
 }
 
-export function authenticate(bytes: Buffer, key: Buffer): Buffer {
+export function computeHmac(bytes: Buffer, key: Buffer): Buffer {
   return createHmac('sha256', key).update(bytes).digest().subarray(0, macBytes);
 }
 
 export function readCluster(reader: ByteReader): string {
   const at = reader.offset;
   const cluster = reader.take(reader.u8()).toString('latin1');
-  if (!isClusterName(cluster)) throw new WireError('gossip.cluster', at, 'the cluster name is none');
+  if (!isClusterName(cluster)) throw new WireError('gossip.cluster', at, 'invalid cluster name');
   return cluster;
 }
 
 function readClaim(reader: ByteReader): Claim {
   const id = readId(reader);
   const state = claimStates[reader.u8()];
-  if (state === undefined) throw new WireError('gossip.state', reader.offset - 1, `node ${id} in a state that there is not`);
-  return { id, state, incarnation: readSafe(reader), refutation: reader.u16() };
+  if (state === undefined) throw new WireError('gossip.state', reader.offset - 1, `node ${id} has an invalid state`);
+  return { id, state, incarnation: readSafeInteger(reader), refutation: reader.u16() };
 }
 
-/** Returns true if `claim` overrides the state in which the same node is held to be. */
+/** Returns true if `claim` supersedes the recorded state of the same node. */
 export function overrides(claim: Claim, held: Omit<Claim, 'id'>): boolean {
   if (claim.incarnation !== held.incarnation) return claim.incarnation > held.incarnation;
   if (claim.refutation !== held.refutation) return claim.refutation > held.refutation;

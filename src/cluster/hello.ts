@@ -6,14 +6,14 @@
 import { type Ipv4, ipv4Bytes, ipv4FromBytes } from '../base/addresses.ts';
 import { type ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
-import { readId, readSafe } from './entry.ts';
-import { authenticate, isSealed, openSealed, readCluster } from './gossip.ts';
+import { readId, readSafeInteger } from './entry.ts';
+import { computeHmac, hasValidHmac, openDatagram, readCluster } from './gossip.ts';
 
 const magic = 0x46415244; // "FARD"
 const version = 1;
-/** Most addresses of a node: omdiscd's limit of interfaces. */
-export const helloAddressesMax = 6;
-export const helloPeersMax = 32;
+/** omdiscd's interface limit. */
+export const maxHelloAddresses = 6;
+export const maxHelloPeers = 32;
 
 /** Kinds of datagrams: `announce` makes the sender known, `answer` replies to one, and `leave` says that the sender leaves. */
 const kinds = ['announce', 'answer', 'leave'] as const;
@@ -23,7 +23,7 @@ export interface Hello {
   readonly cluster: string;
   readonly id: number;
   readonly incarnation: number;
-  /** The recipient's incarnation, if the sender has heard it, which proves that the datagram is no recording; 0 otherwise. */
+  /** The recipient's incarnation, or 0 if unknown. Proves that the datagram is not a replay. */
   readonly echo: number;
   readonly sequence: number;
   /** The sender's addresses, its main one first; 1 to 6. */
@@ -50,28 +50,28 @@ export function encodeHello(hello: Hello, key: Buffer): Buffer {
     writer.u16(id);
     writer.put(ipv4Bytes(address));
   }
-  writer.put(authenticate(writer.bytes(), key));
+  writer.put(computeHmac(writer.bytes(), key));
   return Buffer.from(writer.bytes());
 }
 
 /** Reads and authenticates a datagram. Throws `WireError` with `short`, `hello.…`, `gossip.cluster` or `entry.…`. */
 export function decodeHello(bytes: Buffer, keys: readonly Buffer[]): Hello {
-  const reader = openSealed(bytes, magic, version, 'hello');
+  const reader = openDatagram(bytes, magic, version, 'hello');
   const kind = kinds[reader.u8() - 1];
   const cluster = readCluster(reader);
-  if (!isSealed(bytes, keys)) throw new WireError('hello.key', reader.end, `made with another key than ours, for cluster ${cluster}`);
+  if (!hasValidHmac(bytes, keys)) throw new WireError('hello.key', reader.end, `made with another key than ours, for cluster ${cluster}`);
   if (kind === undefined) throw new WireError('hello.kind', 5, `kind ${bytes[5]} is unknown`);
-  const head = { kind, cluster, id: readId(reader), incarnation: readSafe(reader), echo: readSafe(reader), sequence: reader.u32() };
-  const addresses = list(reader, helloAddressesMax, () => ipv4FromBytes(reader.take(4)));
+  const head = { kind, cluster, id: readId(reader), incarnation: readSafeInteger(reader), echo: readSafeInteger(reader), sequence: reader.u32() };
+  const addresses = list(reader, maxHelloAddresses, () => ipv4FromBytes(reader.take(4)));
   if (addresses.length === 0) throw new WireError('hello.count', reader.offset, 'a node without an address');
-  const peers = list(reader, helloPeersMax, () => ({ id: readId(reader), address: ipv4FromBytes(reader.take(4)) }));
+  const peers = list(reader, maxHelloPeers, () => ({ id: readId(reader), address: ipv4FromBytes(reader.take(4)) }));
   if (reader.left > 0) throw new WireError('hello.trailing', reader.offset, `${reader.left} bytes after the last peer`);
   return { ...head, addresses, peers };
 }
 
-function list<Item>(reader: ByteReader, most: number, read: () => Item): Item[] {
+function list<Item>(reader: ByteReader, max: number, read: () => Item): Item[] {
   const at = reader.offset;
   const length = reader.u8();
-  if (length > most) throw new WireError('hello.count', at, `${length} where at most ${most} are allowed`);
+  if (length > max) throw new WireError('hello.count', at, `${length} where at most ${max} are allowed`);
   return Array.from({ length }, read);
 }

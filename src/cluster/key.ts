@@ -2,29 +2,29 @@
 import { createHmac } from 'node:crypto';
 import { FarmError } from '../base/errors.ts';
 
-/** Fewest characters of a key: 32 hex digits have 128 bits, the least that HMAC-SHA256 should have. */
-const keyCharactersMin = 32;
+/** 32 hex digits are 128 bits, the minimum for HMAC-SHA256. */
+const minKeyLength = 32;
 
-/** Bytes of a key file: two keys, a line each. A longer file is something else. */
-export const keyBytesMax = 4096;
+/** Ample for two keys, one per line. */
+export const maxKeyFileBytes = 4096;
 
-/** Keys in a file: the one to sign with, and during a change of keys another one that is accepted too. */
-const keysMax = 2;
+/** The signing key, plus one more accepted during rotation. */
+const maxKeys = 2;
 
 /** Returns the keys in the text of a key file, one a line; the first is the one to sign with. Throws `FarmError` `key.invalid`. `source` is for messages. */
 export function parseFarmKeys(text: string, source: string): readonly [Buffer, ...Buffer[]] {
   const lines = text.split('\n').flatMap((line) => (line.trim() === '' ? [] : [line.trim()]));
-  const isKey = (line: string) => line.length >= keyCharactersMin && /^[\x21-\x7e]+$/.test(line);
+  const isKey = (line: string) => line.length >= minKeyLength && /^[\x21-\x7e]+$/.test(line);
   const [first, ...more] = lines.map((line) => Buffer.from(line, 'latin1'));
-  if (first !== undefined && lines.length <= keysMax && text.length <= keyBytesMax && lines.every(isKey)) return [first, ...more];
+  if (first !== undefined && lines.length <= maxKeys && text.length <= maxKeyFileBytes && lines.every(isKey)) return [first, ...more];
   throw new FarmError(
     'key.invalid',
     `${source} holds no farm key`,
-    `a key is one word of ${keyCharactersMin} or more printable characters, the same on all nodes, and a second line may have another that is accepted too; make one with: head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \\n'`,
+    `a key is one word of ${minKeyLength} or more printable characters, the same on all nodes, and a second line may have another that is accepted too; make one with: head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \\n'`,
   );
 }
 
-/** Derived keys by purpose; they are kept because gossip needs its key for each datagram. */
+/** Cached because gossip needs its key for every datagram. */
 const derived = new WeakMap<Buffer, Map<string, Buffer>>();
 
 /** Derives a key of 32 bytes, so that a signature made for one purpose proves nothing for another. */
@@ -45,8 +45,8 @@ export function helloKey(farmKey: Buffer): Buffer {
   return derivedKey(farmKey, 'farm hello');
 }
 
-/** Returns the key that signs the server's orders to nodes, and their answers. */
-export function orderKey(farmKey: Buffer): Buffer {
+/** Returns the key that signs server commands and the nodes' replies. */
+export function commandKey(farmKey: Buffer): Buffer {
   return derivedKey(farmKey, 'farm order');
 }
 

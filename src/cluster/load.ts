@@ -1,41 +1,35 @@
 // openMosix's units of load and speed, and how load is smoothed.
 // docs/reference/openmosix.md 5.1 and 5.2 (Kerrighed's re-implementation of MOSIX).
 
-/**
- * Speed of the standard processor: one that deflates the yardstick's text at 10 MB/s (agent/machine/yardstick.ts), about a Pentium III of 1 GHz. openMosix's
- * own manuals name two different processors.
- */
+/** The standard CPU deflates the yardstick text at 10 MB/s (agent/machine/yardstick.ts), roughly a 1 GHz Pentium III. openMosix's manuals name two different CPUs. */
 export const standardSpeed = 10_000;
 
-/**
- * Returns the load of a machine on whose `cpus` processors `runnable` processes want to run on average: 100 is one process that always runs, on the standard
- * processor.
- */
+/** Converts an average run queue length to load units: 100 is one always-runnable process on the standard CPU. */
 export function loadUnits(runnable: number, cpus: number, speed: number): number {
   return (100 * runnable * standardSpeed) / (cpus * speed);
 }
 
 export interface SmoothedLoad {
-  /** The load as the node itself uses it: rises slowly, falls at once. */
+  /** For local use: rises slowly, falls immediately. */
   readonly mean: number;
-  /** The load as the node tells others: rises at once, falls slowly, so that not all of them send jobs to a node that has just become idle. */
+  /** Advertised load: rises immediately, falls slowly, so that peers do not all send jobs to a newly idle node. */
   readonly upper: number;
 }
 
 export const noLoad: SmoothedLoad = { mean: 0, upper: 0 };
 
-/** Returns the load after the `sample` of one more second, in any unit. */
-export function smooth({ mean, upper }: SmoothedLoad, sample: number): SmoothedLoad {
+/** Adds a one-second sample, in any unit. */
+export function smoothLoad({ mean, upper }: SmoothedLoad, sample: number): SmoothedLoad {
   return {
     mean: sample > mean ? (5 * mean + 3 * sample) / 8 : sample,
     upper: sample > upper ? sample : (7 * upper + sample) / 8,
   };
 }
 
-/** Part of the memory that is kept for the node's own use: guests must not be the reason for paging. */
-const ownPart = 1 / 20;
+/** Reserved so that guests do not cause paging. */
+const reservedMemoryRatio = 1 / 20;
 
-/** Returns the memory that a guest may take of `free` bytes on a machine with `total` bytes, as openMosix counted. */
+/** Returns the bytes available to guests, as openMosix computed them. */
 export function usableMemory(total: number, free: number): number {
-  return Math.max(0, Math.floor(free - total * ownPart));
+  return Math.max(0, Math.floor(free - total * reservedMemoryRatio));
 }

@@ -3,39 +3,39 @@
 import process from 'node:process';
 import type { ReadStream, WriteStream } from 'node:tty';
 import { openFullScreen } from '../base/full-screen.ts';
-import { type MonitorNode, type MonitorView, press, screen } from './monitor.ts';
+import { type MonitorNode, type MonitorView, handleMonitorKey, renderMonitor } from './monitor.ts';
 
-/** Pause between two screens, in milliseconds: openMosix's pace, and that of the gossip. */
-const refresh = 1000;
+/** Matches openMosix and the gossip interval. */
+const refreshMs = 1000;
 
-/** Size of the screen that is printed without a terminal, as by `mosmon | head`. */
-const paper = { columns: 80, rows: 24 };
+/** Used without a terminal, as in `mosmon | head`. */
+const defaultSize = { columns: 80, rows: 24 };
 
-export interface Watched {
+export interface WatchOptions {
   readonly view: MonitorView;
-  /** Returns the nodes; called once a second. An error ends the watching. */
+  /** Called once a second. An error ends the display. */
   readonly nodes: () => Promise<readonly MonitorNode[]>;
   readonly input: ReadStream;
   readonly output: WriteStream;
 }
 
-/** Returns when the user ends the watching. Without a terminal, one screen is printed. */
-export async function watch({ view: first, nodes: ask, input, output }: Watched): Promise<void> {
-  let nodes = await ask();
+/** Runs until the user quits. Without a terminal, prints one screen. */
+export async function watch({ view: first, nodes: fetchNodes, input, output }: WatchOptions): Promise<void> {
+  let nodes = await fetchNodes();
   if (!output.isTTY || !input.isTTY) {
-    output.write(`${screen(nodes, first, paper).join('\n').trimEnd()}\n`);
+    output.write(`${renderMonitor(nodes, first, defaultSize).join('\n').trimEnd()}\n`);
     return;
   }
   let view = first;
   let typed: string | undefined;
   await new Promise<void>((resolve, reject) => {
     const draw = (): void => {
-      const lines = [...screen(nodes, view, full.size())];
+      const lines = [...renderMonitor(nodes, view, full.size())];
       if (typed !== undefined) lines[lines.length - 1] = ` start at node ${typed}`;
       full.draw(lines);
     };
     const onKey = (key: string): void => {
-      const pressed = press(view, typed, key, nodes);
+      const pressed = handleMonitorKey(view, typed, key, nodes);
       if (pressed === 'quit') end();
       else if (pressed !== undefined) {
         ({ view, typed } = { typed: undefined, ...pressed });
@@ -51,11 +51,11 @@ export async function watch({ view: first, nodes: ask, input, output }: Watched)
       else resolve();
     };
     const ticking = setInterval(() => {
-      ask().then((fresh) => {
+      fetchNodes().then((fresh) => {
         nodes = fresh;
         draw();
       }, end);
-    }, refresh);
+    }, refreshMs);
     for (const signal of ['SIGTERM', 'SIGHUP'] as const) process.once(signal, end);
     draw();
   });

@@ -1,10 +1,10 @@
 // Draws mosmon's screen: a bar for each node, as lines of text for any size of terminal. openMosix mosmon(1).
-import { isThere, type NodeCondition, utilizability } from './status-bits.ts';
+import { isPresumedUp, type NodeCondition, utilizability } from './status-bits.ts';
 
 export interface MonitorNode {
   readonly id: number;
   readonly status: NodeCondition;
-  /** Load; 100 is one standard processor. */
+  /** 100 is one standard CPU. */
   readonly load: number;
   readonly speed: number;
   readonly cpus: number;
@@ -26,7 +26,7 @@ export interface MonitorView {
   readonly from: number;
 }
 
-export const firstView: MonitorView = { metric: 'load', layout: 'auto', dead: false, totals: false, help: false, from: 0 };
+export const defaultMonitorView: MonitorView = { metric: 'load', layout: 'auto', dead: false, totals: false, help: false, from: 0 };
 
 export interface ScreenSize {
   readonly columns: number;
@@ -35,8 +35,7 @@ export interface ScreenSize {
 
 const axisColumns = 9;
 const mebibyte = 2 ** 20;
-/** Size of the smallest useful screen. */
-const smallest: ScreenSize = { columns: 20, rows: 8 };
+const minScreenSize: ScreenSize = { columns: 20, rows: 8 };
 
 const titles: Readonly<Record<Metric, string>> = {
   load: 'LOAD',
@@ -50,8 +49,8 @@ const titles: Readonly<Record<Metric, string>> = {
 export const helpLines: readonly string[] = [
   ' mosmon: the nodes of the cluster',
   '',
-  ' l  load: 1 is all of one standard processor   L  the same, logarithmic',
-  ' s  speed (10000 is the standard), with the number of processors',
+  ' l  load: 1 is one fully used standard CPU     L  the same, logarithmic',
+  ' s  speed (10000 is the standard), with the number of CPUs',
   ' m  memory a guest may take: used #, free +     r  memory as Linux counts it',
   ' u  utilizability: percent of time not spent waiting for memory',
   '',
@@ -62,10 +61,10 @@ export const helpLines: readonly string[] = [
 ];
 
 /** Returns the lines of the screen: `rows` lines of at most `columns` characters, printable ASCII only. Works for every size. */
-export function screen(nodes: readonly MonitorNode[], view: MonitorView, size: ScreenSize): readonly string[] {
+export function renderMonitor(nodes: readonly MonitorNode[], view: MonitorView, size: ScreenSize): readonly string[] {
   const { columns, rows } = size;
   const lines =
-    columns < smallest.columns || rows < smallest.rows ? [`needs ${smallest.columns}x${smallest.rows}`] : view.help ? helpLines : chart(nodes, view, size);
+    columns < minScreenSize.columns || rows < minScreenSize.rows ? [`needs ${minScreenSize.columns}x${minScreenSize.rows}`] : view.help ? helpLines : chart(nodes, view, size);
   return Array.from({ length: rows }, (_, row) => (lines[row] ?? '').slice(0, columns).trimEnd());
 }
 
@@ -83,7 +82,7 @@ function chart(nodes: readonly MonitorNode[], view: MonitorView, { columns, rows
   const footer = view.totals ? [totals(nodes)] : [];
   const height = rows - 2 - digits - footer.length;
   const fitting = shown.slice(0, Math.max(1, Math.floor((columns - axisColumns) / slot.columns)));
-  const top = ceiling(fitting, view.metric);
+  const top = axisMaximum(fitting, view.metric);
   const bars = fitting.map((node) => bar(node, view.metric, top, height));
   const lines = [titles[view.metric]];
   for (let row = 0; row < height; row += 1) {
@@ -95,7 +94,7 @@ function chart(nodes: readonly MonitorNode[], view: MonitorView, { columns, rows
 }
 
 function visible(nodes: readonly MonitorNode[], { dead, from }: MonitorView): readonly MonitorNode[] {
-  return nodes.filter(({ id, status }) => id >= from && (dead || isThere(status)));
+  return nodes.filter(({ id, status }) => id >= from && (dead || isPresumedUp(status)));
 }
 
 interface Slot {
@@ -104,7 +103,7 @@ interface Slot {
 }
 
 /** Returns the width of a node's column; for the layout `auto`, the widest with which all nodes fit. */
-function slotColumns(shown: readonly MonitorNode[], layout: Layout, room: number): Slot {
+function slotColumns(shown: readonly MonitorNode[], layout: Layout, availableColumns: number): Slot {
   const longest = Math.max(1, ...shown.map(({ id }) => String(id).length));
   const slots: Readonly<Record<Exclude<Layout, 'auto'>, Slot>> = {
     wide: { columns: longest + 2, upright: false },
@@ -113,7 +112,7 @@ function slotColumns(shown: readonly MonitorNode[], layout: Layout, room: number
   };
   if (layout !== 'auto') return slots[layout];
   const order = [slots.wide, slots.vertical];
-  return order.find((slot) => slot.columns * shown.length <= room) ?? slots.tight;
+  return order.find((slot) => slot.columns * shown.length <= availableColumns) ?? slots.tight;
 }
 
 function shownValue(node: MonitorNode, metric: Metric): number {
@@ -124,25 +123,21 @@ function shownValue(node: MonitorNode, metric: Metric): number {
   return node.load / 100;
 }
 
-/**
- * Steps of the axis, times a power of ten: people read these values at a glance, and they are so close to each other that the tallest bar takes most of the
- * screen.
- */
+/** Axis maxima, times a power of ten: round numbers, close enough that the tallest bar fills most of the screen. */
 const roundSteps: readonly number[] = [1, 1.2, 1.6, 2, 2.4, 3, 4, 5, 6, 8];
 
-/** Returns the value at the upper end of the axis. */
-function ceiling(nodes: readonly MonitorNode[], metric: Metric): number {
+function axisMaximum(nodes: readonly MonitorNode[], metric: Metric): number {
   if (metric === 'util') return 100;
-  const most = Math.max(
+  const highest = Math.max(
     metric === 'load' || metric === 'log' ? 1 : 10,
-    ...nodes.filter(({ status }) => isThere(status)).map((node) => shownValue(node, metric)),
+    ...nodes.filter(({ status }) => isPresumedUp(status)).map((node) => shownValue(node, metric)),
   );
-  const power = 10 ** Math.floor(Math.log10(most));
-  return (roundSteps.find((step) => step * power >= most) ?? 10) * power;
+  const power = 10 ** Math.floor(Math.log10(highest));
+  return (roundSteps.find((step) => step * power >= highest) ?? 10) * power;
 }
 
-/** Returns the part of the axis that `value` takes, 0 to 1. */
-function share(value: number, top: number, metric: Metric): number {
+/** Returns the position of `value` on the axis, 0 to 1. */
+function axisFraction(value: number, top: number, metric: Metric): number {
   const part = metric === 'log' ? Math.log10(1 + 9 * (value / top)) : value / top;
   return Math.min(1, Math.max(0, part));
 }
@@ -151,10 +146,10 @@ function share(value: number, top: number, metric: Metric): number {
 function bar(node: MonitorNode, metric: Metric, top: number, height: number): Column {
   const value = shownValue(node, metric);
   const common = { id: node.id, value, node };
-  if (!isThere(node.status)) return { ...common, cells: [...(node.status === 'left' ? 'LEFT' : 'DEAD')].reverse().join('') };
-  const filled = Math.round(share(value, top, metric) * height);
+  if (!isPresumedUp(node.status)) return { ...common, cells: [...(node.status === 'left' ? 'LEFT' : 'DEAD')].reverse().join('') };
+  const filled = Math.round(axisFraction(value, top, metric) * height);
   if (metric === 'memory' || metric === 'raw') {
-    const free = Math.round(share((metric === 'raw' ? node.memory.free : node.memory.usable) / mebibyte, top, metric) * height);
+    const free = Math.round(axisFraction((metric === 'raw' ? node.memory.free : node.memory.usable) / mebibyte, top, metric) * height);
     return { ...common, cells: '#'.repeat(Math.max(0, filled - free)) + '+'.repeat(Math.min(free, filled)) };
   }
   const cells = filled === 0 && value > 0 ? '.' : '#'.repeat(filled);
@@ -163,14 +158,14 @@ function bar(node: MonitorNode, metric: Metric, top: number, height: number): Co
 }
 
 function axisLabel(row: number, height: number, top: number, metric: Metric): string {
-  const value = row === 0 ? top : row === Math.round(height / 2) && height > 4 ? top * atShare(1 / 2, metric) : undefined;
+  const value = row === 0 ? top : row === Math.round(height / 2) && height > 4 ? top * inverseAxisFraction(1 / 2, metric) : undefined;
   if (value === undefined) return ' '.repeat(axisColumns - 1);
   const text = metric === 'load' || metric === 'log' ? value.toFixed(2) : String(Math.round(value));
   return `${text.padStart(axisColumns - 2)} `;
 }
 
-/** Returns the inverse of `share`, as a part of the top. */
-function atShare(part: number, metric: Metric): number {
+/** The result is a fraction of the axis maximum. */
+function inverseAxisFraction(part: number, metric: Metric): number {
   return metric === 'log' ? (10 ** part - 1) / 9 : part;
 }
 
@@ -188,23 +183,23 @@ function numbers(bars: readonly Column[], slot: Slot, digits: number): readonly 
 }
 
 function totals(nodes: readonly MonitorNode[]): string {
-  const up = nodes.filter(({ status }) => isThere(status));
+  const up = nodes.filter(({ status }) => isPresumedUp(status));
   const sum = (number: (node: MonitorNode) => number) => up.reduce((total, node) => total + number(node), 0);
   const load = (sum((node) => node.load) / 100).toFixed(2);
   const free = Math.round(sum(({ memory }) => memory.usable) / mebibyte);
   const all = Math.round(sum(({ memory }) => memory.total) / mebibyte);
-  return ` ${up.length} of ${nodes.length} nodes up, ${sum(({ cpus }) => cpus)} processors, load ${load}, ${free} of ${all} MB free`;
+  return ` ${up.length} of ${nodes.length} nodes up, ${sum(({ cpus }) => cpus)} CPUs, load ${load}, ${free} of ${all} MB free`;
 }
 
-/** Effect of a key: another view, or `quit`; undefined for a key without a meaning. `typed` is the number behind `+`, as long as it is being typed. */
-export type Pressed = { readonly view: MonitorView; readonly typed?: string } | 'quit' | undefined;
+/** A new view, `quit`, or undefined for an unbound key. `typed` holds the digits entered so far after `+`. */
+export type KeyResult = { readonly view: MonitorView; readonly typed?: string } | 'quit' | undefined;
 
 const metricKeys: Readonly<Record<string, Metric>> = { l: 'load', L: 'log', s: 'speed', m: 'memory', r: 'raw', u: 'util' };
 const layoutKeys: Readonly<Record<string, Layout>> = { w: 'wide', v: 'vertical', V: 'tight', a: 'auto' };
 const steps: Readonly<Record<string, number>> = { '\u001b[C': 1, '\u001b[B': 1, '\u001b[D': -1, '\u001b[A': -1, '\u001b[6~': 20, '\u001b[5~': -20 };
 
 /** Handles a key. `nodes` are needed for scrolling, which goes node by node, not id by id. */
-export function press(view: MonitorView, typed: string | undefined, key: string, nodes: readonly MonitorNode[]): Pressed {
+export function handleMonitorKey(view: MonitorView, typed: string | undefined, key: string, nodes: readonly MonitorNode[]): KeyResult {
   if (typed !== undefined) return typing(view, typed, key);
   const metric = metricKeys[key];
   if (metric !== undefined) return { view: { ...view, metric } };
@@ -219,7 +214,7 @@ export function press(view: MonitorView, typed: string | undefined, key: string,
   return key === 'q' || key === '\u0003' ? 'quit' : undefined;
 }
 
-function typing(view: MonitorView, typed: string, key: string): Pressed {
+function typing(view: MonitorView, typed: string, key: string): KeyResult {
   if (/^\d$/.test(key) && typed.length < 5) return { view, typed: typed + key };
   if (key === '\u007f' || key === '\b') return { view, typed: typed.slice(0, -1) };
   if (key === '\r' || key === '\n') return { view: { ...view, from: Number(typed) } };

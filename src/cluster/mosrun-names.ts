@@ -1,6 +1,6 @@
 // The names under which mosrun is installed on nodes.
 
-/** Options that each name of the program implies, before its first argument. */
+/** Options implied by each wrapper name. */
 export const wrappers: Readonly<Record<string, readonly string[]>> = {
   mosrun: [],
   nomig: ['-L'],

@@ -1,11 +1,9 @@
-// Rules for a member's rounds and for datagrams that come: who is probed, suspected and held for dead. SWIM (DSN 2002 4).
-// Each member asks one other in turn. A member that does not answer is asked through others, then suspected before all, and may deny that; then it is dead.
-// Load travels in the same datagrams.
+// SWIM failure detection (DSN 2002, section 4). Each round, a member probes one peer. A silent peer is probed indirectly, then marked suspect and, unless it refutes that, dead. Load data is piggybacked on the same datagrams.
 import { type Claim, type Gossip, overrides } from './gossip.ts';
 import {
-  answersMax,
-  believe,
-  learn,
+  maxRepliesPerRound,
+  applyClaim,
+  applyEntry,
   type MemberChange,
   type MemberEvent,
   type MemberTable,
@@ -15,68 +13,65 @@ import {
   type Step,
 } from './members.ts';
 
-/** Members that are asked to try a node that does not answer (SWIM's k). */
-const helpers = 3;
-/** Nodes that a node tries in a round while it knows no live member. */
-const searchers = 5;
-/** Rounds that this node may be late. After more of them, this node has slept (a paused virtual machine), and not the others. */
-const sleepRounds = 3;
-/** Rounds that a suspicion takes to reach everybody, and its denial to come back: some for bad luck, and one more for each doubling of the cluster. */
+/** SWIM's k. */
+const indirectProbeCount = 3;
+/** Nodes tried per round while no live member is known. */
+const bootstrapProbeCount = 5;
+/** A longer gap means that this node was suspended (a paused VM), not that its peers failed. */
+const maxLateRounds = 3;
+/** Margin for a suspicion to spread and be refuted; log2(nodes) rounds are added. */
 const suspicionRounds = 3;
-/** Tries in a round, by the whole cluster, to reach nodes that are not alive: each try is an ARP broadcast. */
-const revisit = 8;
-/** Rounds in which a node makes one such try, at least: small clusters try less often. */
-const revisitMin = 5;
-/** Rounds after which a favour that has not been returned is given up. */
-const favourRounds = 2;
-/** Favours that other members may ask of this node in a round. */
-const favoursMax = 32;
+/** Cluster-wide attempts to reach non-live nodes. Each costs an ARP broadcast. */
+const reconnectsPerRound = 8;
+/** Minimum mean interval between one node's attempts, so small clusters try less often. */
+const minReconnectRounds = 5;
+/** Timeout for a probe on another member's behalf. */
+const indirectProbeRounds = 2;
+/** Limit on pending probes for other members. */
+const maxIndirectProbes = 32;
 
-export interface Patience {
-  /** Time until a node that never answers is suspect, counted from the probe. */
+export interface FailureTimeouts {
+  /** From an unanswered probe to suspect. */
   readonly suspect: number;
-  /** Time from then until the node is dead. */
+  /** From suspect to dead. */
   readonly dead: number;
 }
 
 /** Returns the times in milliseconds for a cluster of `nodes` live nodes. */
-export function patience(nodes: number, interval: number): Patience {
+export function failureTimeouts(nodes: number, interval: number): FailureTimeouts {
   return { suspect: 2 * interval, dead: (suspicionRounds + Math.log2(Math.max(1, nodes))) * interval };
 }
 
-/**
- * Applies `event` to `table` at `now`, in milliseconds of a clock that does not step back, and returns the datagrams to send. `random` returns numbers in [0,
- * 1).
- */
+/** Applies `event` and returns the datagrams to send. `now` is monotonic, in milliseconds; `random` returns numbers in [0, 1). */
 export function step(table: MemberTable, event: MemberEvent, now: number, random: () => number): Step {
   switch (event.kind) {
     case 'heard':
-      return hear(table, event.gossip, event.from, now);
+      return receiveGossip(table, event.gossip, event.from, now);
     case 'tick':
       return tick(table, now, random);
     case 'facts':
       table.facts = event.facts;
-      return quiet;
+      return emptyStep;
     case 'map':
       replaceMap(table, event.ids, now);
-      return quiet;
+      return emptyStep;
   }
 }
 
-const quiet: Step = { send: [], changes: [], refusal: undefined };
+const emptyStep: Step = { send: [], changes: [], refusal: undefined };
 
 function tick(table: MemberTable, now: number, random: () => number): Step {
   const send: Outgoing[] = [];
   const changes: MemberChange[] = [];
-  if (now - table.tickedAt > sleepRounds * table.interval) forgiveAll(table, now);
+  if (now - table.tickedAt > maxLateRounds * table.interval) resetTimeouts(table, now);
   table.tickedAt = now;
   table.beat += 1;
   table.beatAt = now;
-  table.answers = answersMax;
-  while ((table.favours[0]?.at ?? now) < now - favourRounds * table.interval) table.favours.shift();
+  table.answers = maxRepliesPerRound;
+  while ((table.indirectProbes[0]?.at ?? now) < now - indirectProbeRounds * table.interval) table.indirectProbes.shift();
   followProbes(table, now, random, send, changes);
-  bury(table, now, changes);
-  const next = nextInTurn(table, random);
+  expireSuspects(table, now, changes);
+  const next = nextProbeTarget(table, random);
   if (next !== undefined) {
     table.probes.push({ id: next, at: now, asked: false });
     send.push({ kind: 'push', recipient: next });
@@ -87,15 +82,15 @@ function tick(table: MemberTable, now: number, random: () => number): Step {
     break;
   }
   const others = table.members.size - table.live.length;
-  if (next === undefined) for (const id of someOthers(table, searchers, random)) send.push({ kind: 'push', recipient: id });
-  else if (others > 0 && random() < 1 / Math.max(revisitMin, table.live.length / revisit)) {
-    for (const id of someOthers(table, 1, random)) send.push({ kind: 'push', recipient: id });
+  if (next === undefined) for (const id of sampleNonLive(table, bootstrapProbeCount, random)) send.push({ kind: 'push', recipient: id });
+  else if (others > 0 && random() < 1 / Math.max(minReconnectRounds, table.live.length / reconnectsPerRound)) {
+    for (const id of sampleNonLive(table, 1, random)) send.push({ kind: 'push', recipient: id });
   }
   return { send, changes, refusal: undefined };
 }
 
-/** Starts all probes and suspicions anew: this node was away, and nobody can be blamed for not having answered. */
-function forgiveAll(table: MemberTable, now: number): void {
+/** Restarts probes and suspicion timers after this node was suspended. */
+function resetTimeouts(table: MemberTable, now: number): void {
   table.probes.length = 0;
   for (const id of table.suspects) {
     const member = table.members.get(id);
@@ -104,37 +99,34 @@ function forgiveAll(table: MemberTable, now: number): void {
 }
 
 function followProbes(table: MemberTable, now: number, random: () => number, send: Outgoing[], changes: MemberChange[]): void {
-  const { suspect } = patience(table.live.length + 1, table.interval);
+  const { suspect } = failureTimeouts(table.live.length + 1, table.interval);
   const open = table.probes.splice(0);
   for (const probe of open) {
     const member = table.members.get(probe.id);
-    if (member === undefined || member.provedAt >= probe.at || member.state !== 'alive') continue;
+    if (member === undefined || member.confirmedAt >= probe.at || member.state !== 'alive') continue;
     if (now - probe.at >= suspect) {
       const { id, incarnation, refutation } = member;
-      believe(table, { id, state: 'suspect', incarnation, refutation }, now, changes);
+      applyClaim(table, { id, state: 'suspect', incarnation, refutation }, now, changes);
       continue;
     }
     table.probes.push(probe);
     if (probe.asked) continue;
     probe.asked = true;
-    for (const id of someLive(table, helpers, random, probe.id)) send.push({ kind: 'ask', recipient: id, subject: probe.id });
+    for (const id of sampleLive(table, indirectProbeCount, random, probe.id)) send.push({ kind: 'ask', recipient: id, subject: probe.id });
   }
 }
 
-function bury(table: MemberTable, now: number, changes: MemberChange[]): void {
-  const { dead } = patience(table.live.length + 1, table.interval);
+function expireSuspects(table: MemberTable, now: number, changes: MemberChange[]): void {
+  const { dead } = failureTimeouts(table.live.length + 1, table.interval);
   for (const id of table.suspects) {
     const member = table.members.get(id);
     if (member === undefined || now - member.since < dead) continue;
-    believe(table, { id, state: 'dead', incarnation: member.incarnation, refutation: member.refutation }, now, changes);
+    applyClaim(table, { id, state: 'dead', incarnation: member.incarnation, refutation: member.refutation }, now, changes);
   }
 }
 
-/**
- * Returns the next member to probe. All live members have their turn, in an order of this node's own, before any member has a second one: so the wait for a
- * probe is bounded (SWIM 4.3).
- */
-function nextInTurn(table: MemberTable, random: () => number): number | undefined {
+/** Shuffled round robin over live members, which bounds the time between probes (SWIM 4.3). */
+function nextProbeTarget(table: MemberTable, random: () => number): number | undefined {
   const next = popLive(table);
   if (next !== undefined) return next;
   table.order = shuffled(table.live, random);
@@ -159,7 +151,7 @@ function shuffled(ids: readonly number[], random: () => number): number[] {
 }
 
 /** Returns up to `count` different live members. */
-export function someLive(table: MemberTable, count: number, random: () => number, except = 0): number[] {
+export function sampleLive(table: MemberTable, count: number, random: () => number, except = 0): number[] {
   const found = new Set<number>();
   for (let tries = 0; tries < 4 * count && found.size < count; tries += 1) {
     const id = table.live[Math.floor(random() * table.live.length)];
@@ -169,7 +161,7 @@ export function someLive(table: MemberTable, count: number, random: () => number
 }
 
 /** Returns up to `count` members that are not alive; those that have left are chosen only if there are no others. */
-function someOthers(table: MemberTable, count: number, random: () => number): number[] {
+function sampleNonLive(table: MemberTable, count: number, random: () => number): number[] {
   const others = [...table.members.values()].filter(({ state }) => state === 'unknown' || state === 'dead');
   const candidates = others.length > 0 ? others : [...table.members.values()].filter(({ state }) => state === 'left');
   const found = new Set<number>();
@@ -180,53 +172,52 @@ function someOthers(table: MemberTable, count: number, random: () => number): nu
   return [...found];
 }
 
-function hear(table: MemberTable, gossip: Gossip, from: number | undefined, now: number): Step {
+function receiveGossip(table: MemberTable, gossip: Gossip, from: number | undefined, now: number): Step {
   const send: Outgoing[] = [];
   const changes: MemberChange[] = [];
-  const refusal = refuse(table, gossip, from);
+  const refusal = rejectionReason(table, gossip, from);
   if (refusal !== undefined) {
     table.refused[refusal] += 1;
-    // The sender does not know this start of the agent yet. Its news is not believed, but it gets an answer, so that it learns of this start; a replay gains
-    // nothing by that.
-    if (refusal === 'session') answer(table, send, { kind: 'ack', recipient: gossip.sender, echo: gossip.incarnation });
+    // The sender does not know our incarnation. Ignore its data, but reply so that it learns it; a replay gains nothing from this.
+    if (refusal === 'session') queueReply(table, send, { kind: 'ack', recipient: gossip.sender, echo: gossip.incarnation });
     return { send, changes, refusal };
   }
   const { sender, incarnation } = gossip;
   const member = table.members.get(sender);
   if (member === undefined) return { send, changes, refusal: 'stranger' };
-  const isNews = incarnation > member.incarnation;
-  takeNews(table, gossip, now, changes);
+  const isNewIncarnation = incarnation > member.incarnation;
+  mergeGossip(table, gossip, now, changes);
   member.sequence = gossip.sequence;
-  member.provedAt = now;
+  member.confirmedAt = now;
   if (gossip.kind === 'leave') {
     const [own] = gossip.entries;
-    believe(table, { id: sender, state: 'left', incarnation, refutation: own?.refutation ?? member.refutation }, now, changes);
+    applyClaim(table, { id: sender, state: 'left', incarnation, refutation: own?.refutation ?? member.refutation }, now, changes);
     return { send, changes, refusal: undefined };
   }
-  if (gossip.kind === 'relay') prove(table, gossip.subject, now);
-  if (gossip.kind === 'ask') takeFavour(table, gossip, now, send);
-  payFavours(table, sender, send);
-  // A newcomer is answered so that it knows this node too, and a node that is taken for dead so that it can deny that.
-  if (gossip.kind === 'push') answer(table, send, { kind: 'ack', recipient: sender });
-  else if (isNews || member.state === 'suspect' || member.state === 'dead') answer(table, send, { kind: 'push', recipient: sender });
+  if (gossip.kind === 'relay') confirmAlive(table, gossip.subject, now);
+  if (gossip.kind === 'ask') startIndirectProbe(table, gossip, now, send);
+  completeIndirectProbes(table, sender, send);
+  // Reply to a new node so that it learns of us, and to a suspect or dead one so that it can refute.
+  if (gossip.kind === 'push') queueReply(table, send, { kind: 'ack', recipient: sender });
+  else if (isNewIncarnation || member.state === 'suspect' || member.state === 'dead') queueReply(table, send, { kind: 'push', recipient: sender });
   return { send, changes, refusal: undefined };
 }
 
-function takeNews(table: MemberTable, gossip: Gossip, now: number, changes: MemberChange[]): void {
-  for (const entry of gossip.entries) if (entry.id !== table.self) learn(table, entry, now, changes);
+function mergeGossip(table: MemberTable, gossip: Gossip, now: number, changes: MemberChange[]): void {
+  for (const entry of gossip.entries) if (entry.id !== table.self) applyEntry(table, entry, now, changes);
   for (const claim of gossip.claims) {
-    if (claim.id === table.self) deny(table, claim);
-    else believe(table, claim, now, changes);
+    if (claim.id === table.self) refute(table, claim);
+    else applyClaim(table, claim, now, changes);
   }
 }
 
-function takeFavour(table: MemberTable, { subject, sender }: Gossip, now: number, send: Outgoing[]): void {
-  if (!table.members.has(subject) || table.favours.length >= favoursMax) return;
-  table.favours.push({ subject, requester: sender, at: now });
-  answer(table, send, { kind: 'push', recipient: subject });
+function startIndirectProbe(table: MemberTable, { subject, sender }: Gossip, now: number, send: Outgoing[]): void {
+  if (!table.members.has(subject) || table.indirectProbes.length >= maxIndirectProbes) return;
+  table.indirectProbes.push({ subject, requester: sender, at: now });
+  queueReply(table, send, { kind: 'push', recipient: subject });
 }
 
-function refuse(table: MemberTable, gossip: Gossip, from: number | undefined): Refusal | undefined {
+function rejectionReason(table: MemberTable, gossip: Gossip, from: number | undefined): Refusal | undefined {
   const { sender } = gossip;
   if (gossip.cluster !== table.cluster) return 'cluster';
   if (sender === table.self) return 'own';
@@ -239,28 +230,28 @@ function refuse(table: MemberTable, gossip: Gossip, from: number | undefined): R
   return gossip.sequence > known.sequence ? undefined : 'stale';
 }
 
-function answer(table: MemberTable, send: Outgoing[], outgoing: Outgoing): void {
+function queueReply(table: MemberTable, send: Outgoing[], outgoing: Outgoing): void {
   if (table.answers <= 0) return;
   table.answers -= 1;
   send.push(outgoing);
 }
 
-function prove(table: MemberTable, id: number, now: number): void {
+function confirmAlive(table: MemberTable, id: number, now: number): void {
   const member = table.members.get(id);
-  if (member !== undefined) member.provedAt = now;
+  if (member !== undefined) member.confirmedAt = now;
 }
 
-function payFavours(table: MemberTable, subject: number, send: Outgoing[]): void {
-  for (let i = table.favours.length - 1; i >= 0; i -= 1) {
-    const favour = table.favours[i];
-    if (favour === undefined || favour.subject !== subject) continue;
-    table.favours.splice(i, 1);
-    answer(table, send, { kind: 'relay', recipient: favour.requester, subject });
+function completeIndirectProbes(table: MemberTable, subject: number, send: Outgoing[]): void {
+  for (let i = table.indirectProbes.length - 1; i >= 0; i -= 1) {
+    const request = table.indirectProbes[i];
+    if (request === undefined || request.subject !== subject) continue;
+    table.indirectProbes.splice(i, 1);
+    queueReply(table, send, { kind: 'relay', recipient: request.requester, subject });
   }
 }
 
-/** Raises this node's own numbers above a claim that it is not alive, or that remembers a later start of it. */
-function deny(table: MemberTable, claim: Claim): void {
+/** Refutes a claim that this node is not alive or had a later incarnation. */
+function refute(table: MemberTable, claim: Claim): void {
   const { incarnation, refutation } = table;
   if (!overrides(claim, { state: 'alive', incarnation, refutation })) return;
   if (claim.incarnation > incarnation) {

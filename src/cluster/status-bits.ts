@@ -11,20 +11,20 @@ const configured = 1;
 const up = 2;
 const flagBits = { stay: 4, lstay: 8, block: 16, quiet: 32, nomfs: 64 } as const;
 
-/** Returns true if the numbers of such a node mean anything: a suspect node is taken for alive until it is known to be dead. */
-export function isThere(status: NodeCondition): boolean {
+/** A suspect node's measurements stay valid until it is declared dead. */
+export function isPresumedUp(status: NodeCondition): boolean {
   return status === 'up' || status === 'suspect';
 }
 
 /** Returns the bits; `configured` is always set, because only nodes of the map have a directory. */
 export function statusBits({ status, flags }: StatusSource): number {
-  if (!isThere(status)) return configured;
+  if (!isPresumedUp(status)) return configured;
   let bits = configured | up;
   for (const [flag, bit] of Object.entries(flagBits)) if (flags[flag as keyof typeof flagBits]) bits |= bit;
   return bits;
 }
 
-/** Returns the percentage of its time that a node runs rather than waits for memory: mosmon's `u`. The kernel's memory pressure is the time that it waits. */
+/** Percentage of time not stalled on memory (100 minus PSI): mosmon's `u`. */
 export function utilizability({ pressure }: { readonly pressure: { readonly memory: number } }): number {
   return Math.min(100, Math.max(0, 100 - pressure.memory));
 }

@@ -1,10 +1,9 @@
-// Options that make each kind of firmware boot: PXE 2.1 section 2.2, UEFI 2.10 section 24.7.
-// Others are after the sources of iPXE and Etherboot and the documentation of the Raspberry Pi.
+// Firmware-specific boot options, from PXE 2.1 section 2.2, UEFI 2.10 section 24.7, the iPXE and Etherboot sources and the Raspberry Pi documentation.
 import { type BoundedOptions, putOption } from './bounded-options.ts';
 import { option, textValue } from './options.ts';
-import { type DhcpPacket, longestFile } from './packet.ts';
+import { type DhcpPacket, maxFileNameBytes } from './packet.ts';
 import { type BootClient, ipxeNoProxyTag } from './pxe.ts';
-import type { BootFile } from './questions.ts';
+import type { BootFile } from './callbacks.ts';
 
 /** Option 43 with PXE_DISCOVERY_CONTROL (PXE 2.1 table 2-1), bit 3: "boot the file named here, ask no boot server". Without it EDK2 asks port 4011. */
 const bootThisFile = Buffer.from([6, 1, 8, 255]);
@@ -21,12 +20,12 @@ export const pxeClass: Buffer = textValue('PXEClient');
 export const httpClass: Buffer = textValue('HTTPClient');
 const etherbootClass = textValue('Etherboot');
 
-/** Returns the boot file's name for the header. A name that is too long for the header goes into option 67 alone. */
+/** Returns the `file` header field. A name that does not fit goes only in option 67. */
 export function fileField(name: Buffer | undefined): string {
-  return name !== undefined && name.length <= longestFile ? name.toString('latin1') : '';
+  return name !== undefined && name.length <= maxFileNameBytes ? name.toString('latin1') : '';
 }
 
-/** Returns the boot file or URL for the reply. UEFI HTTP boot cannot fetch by TFTP: given no file, the firmware tries its next way to boot. */
+/** Returns the boot file or URL. UEFI HTTP boot cannot use TFTP; without a file it tries the next boot option. */
 export function usableFile(client: BootClient, bootFile: BootFile | undefined): string | undefined {
   if (bootFile?.kind === 'url') return bootFile.url;
   return client.http ? undefined : bootFile?.file;
@@ -37,12 +36,12 @@ export function usableName(client: BootClient, bootFile: BootFile | undefined): 
   return file === undefined ? undefined : textValue(file);
 }
 
-/** Returns option 43 for a PXE ROM that is to boot the file named beside it. */
+/** Returns option 43 that makes a PXE ROM boot the file in this reply. */
 export function pxeOptions(client: BootClient): Buffer {
   return client.firmware === 'rpi' ? raspberryPiMenu : bootThisFile;
 }
 
-/** Adds the options without which this kind of client does not boot; the client need not ask for them. */
+/** Adds the options this client needs to boot, whether requested or not. */
 export function putBootOptions(into: BoundedOptions, request: DhcpPacket, client: BootClient, bootFile: BootFile | undefined, name: Buffer | undefined): void {
   if (client.loader === 'ipxe') putOption(into, option.ipxe, noProxy);
   if (name === undefined || bootFile === undefined) return;
@@ -51,10 +50,10 @@ export function putBootOptions(into: BoundedOptions, request: DhcpPacket, client
     putOption(into, option.vendorClass, pxeClass);
     putOption(into, option.vendorSpecific, pxeOptions(client));
   } else if (client.loader === 'etherboot') {
-    // An Etherboot built with REQUIRE_VCI_ETHERBOOT takes no other answer.
+    // Required by Etherboot built with REQUIRE_VCI_ETHERBOOT.
     putOption(into, option.vendorClass, etherbootClass);
   }
-  if (bootFile.kind === 'url' || name.length > longestFile) putOption(into, option.bootFileName, name);
-  // A client wants its UUID back from the server that names a boot file, even if it is all zeros (PXE 2.1).
+  if (bootFile.kind === 'url' || name.length > maxFileNameBytes) putOption(into, option.bootFileName, name);
+  // Echo the client's UUID, even if it is all zeros (PXE 2.1).
   putOption(into, option.clientUuid, request.options.get(option.clientUuid));
 }

@@ -1,47 +1,44 @@
-// Puts options into a reply as long as the client has room for them: RFC 2131 section 2, RFC 2132 section 9.10.
-import { firmwareFault, isUefiRom } from './firmware-options.ts';
+// Adds options to a reply within the client's maximum message size (RFC 2131 section 2, RFC 2132 section 9.10).
+import { uefiRejectionReason, isUefiRom } from './firmware-options.ts';
 import { type Options, option, readU16 } from './options.ts';
-import { type DhcpPacket, datagramLength, optionLength, shortestDatagram } from './packet.ts';
+import { type DhcpPacket, datagramLength, optionLength, minDatagramBytes } from './packet.ts';
 import type { BootClient } from './pxe.ts';
 
-/** Bytes of the IP and UDP headers, which option 57 counts and the length of the datagram does not. */
-const headers = 28;
-/** Message size that every client takes (RFC 2131 section 2). */
-const leastMessageSize = 576;
-/** Size of one Ethernet frame: ROMs put no fragments together, though OVMF claims to take 65,280 bytes. */
-const mostMessageSize = 1500;
+/** Option 57 includes these headers; the datagram length does not. */
+const ipUdpHeaderBytes = 28;
+/** Every client must accept this size (RFC 2131 section 2). */
+const minMessageBytes = 576;
+/** One Ethernet frame. ROMs do not reassemble fragments, although OVMF advertises 65,280 bytes. */
+const maxMessageBytes = 1500;
 
-/** Returns the longest datagram that the client takes. A BOOTP client has 64 bytes for options; Linux's `ip=bootp` says in option 57 that it has more. */
-export function roomForOptions(request: DhcpPacket): number {
+/** BOOTP allows 64 bytes of options, but Linux's `ip=bootp` advertises more in option 57. */
+export function maxReplyBytes(request: DhcpPacket): number {
   const claimed = readU16(request.options, option.maximumMessageSize) ?? 0;
-  const least = request.options.has(option.messageType) ? leastMessageSize : shortestDatagram + headers;
-  return Math.min(Math.max(claimed, least), mostMessageSize) - headers;
+  const minBytes = request.options.has(option.messageType) ? minMessageBytes : minDatagramBytes + ipUdpHeaderBytes;
+  return Math.min(Math.max(claimed, minBytes), maxMessageBytes) - ipUdpHeaderBytes;
 }
 
 export interface BoundedOptions {
   readonly options: Map<number, Buffer>;
-  /** Codes of options for which there was no room, or for which the client would drop the reply. */
+  /** Options that did not fit or would make the client drop the reply. */
   readonly omitted: number[];
   readonly isForUefiRom: boolean;
   left: number;
 }
 
-/** Returns a reply to `client` that has `options` already, with room for more. */
+/** Starts a size-limited option set from `options`. */
 export function boundedOptions(options: Map<number, Buffer>, request: DhcpPacket, client: BootClient): BoundedOptions {
-  return { options, omitted: [], isForUefiRom: isUefiRom(client), left: roomForOptions(request) - datagramLength(options) };
+  return { options, omitted: [], isForUefiRom: isUefiRom(client), left: maxReplyBytes(request) - datagramLength(options) };
 }
 
 const nul = Buffer.alloc(1);
 
-/**
- * Adds an option, unless there is one with its code already, no room is left, or the client would drop the reply for it. A boot file's name ends with a NUL:
- * where there is none, EDK2 writes one over the code of the next option and then misreads the reply (PxeBcDhcp4.c, HttpBootDhcp4.c).
- */
+/** Adds an option unless it is already set, does not fit, or would make the client drop the reply. NUL-terminates the boot file name, or EDK2 would overwrite the next option code (PxeBcDhcp4.c, HttpBootDhcp4.c). */
 export function putOption(into: BoundedOptions, code: number, given: Buffer | undefined): void {
   if (given === undefined || into.options.has(code)) return;
   const value = code === option.bootFileName && given.at(-1) !== 0 ? Buffer.concat([given, nul]) : given;
   const length = optionLength(value);
-  if (length > into.left || (into.isForUefiRom && firmwareFault(code, value) !== undefined)) {
+  if (length > into.left || (into.isForUefiRom && uefiRejectionReason(code, value) !== undefined)) {
     into.omitted.push(code);
     return;
   }

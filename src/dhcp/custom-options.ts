@@ -1,11 +1,11 @@
-// Reads the DHCP options of farm.yaml: finds each by name or number, checks its value and makes it into bytes.
+// Validates and encodes the DHCP options in farm.yaml.
 import { FarmError } from '../base/errors.ts';
 import { knownOption, knownOptions, type OptionType, optionName } from './known-options.ts';
 import { isOptionType, optionBytes, optionTypes } from './option-values.ts';
-import type { CustomOption } from './questions.ts';
+import type { CustomOption } from './callbacks.ts';
 
-/** Codes of options that only the server can fill, each with the reason. */
-export const ownedOptions: ReadonlyMap<number, string> = new Map([
+/** Options that farm.yaml may not set, with the reason. */
+export const reservedOptions: ReadonlyMap<number, string> = new Map([
   [0, 'it is padding'],
   [1, 'it follows from the network’s address'],
   [12, 'it is the node’s name'],
@@ -33,32 +33,29 @@ export const ownedOptions: ReadonlyMap<number, string> = new Map([
   [255, 'it ends the list'],
 ]);
 
-/** Length of the longest value that fits into one datagram beside everything else that boots a machine. */
-const longestValue = 1024;
+/** Leaves space for the boot options in the same datagram. */
+const maxValueBytes = 1024;
 const privateUse = 'name its code and type, e.g. vendor-x: { code: 224, type: u16, value: 5 }';
 
-interface Written {
+interface OptionSpec {
   readonly code: number;
   readonly type: OptionType;
   readonly value: unknown;
   readonly always: boolean;
 }
 
-/**
- * Reads one option. `value` is as YAML gives it: a scalar, a list, or `{ code, type, value, always }` with at least a value. A value without a type has that
- * of its option; if the option is not known, text, or bytes after `hex:`. Throws `FarmError` `dhcp.option` for a name, number, type or value that cannot be.
- */
+/** Parses a YAML scalar, list or `{ code, type, value, always }`. The type defaults to the option's own; for unknown options, to text, or bytes after `hex:`. Throws `FarmError` `dhcp.option` if invalid. */
 export function parseCustomOption(nameOrNumber: string, value: unknown): CustomOption {
-  const { code, type, value: plain, always } = writtenOption(nameOrNumber, value);
-  const owned = ownedOptions.get(code);
-  if (owned !== undefined) throw refusal(`option ${optionName(code)} cannot be set: ${owned}`, 'leave it out');
+  const { code, type, value: plain, always } = parseOptionSpec(nameOrNumber, value);
+  const owned = reservedOptions.get(code);
+  if (owned !== undefined) throw optionError(`option ${optionName(code)} cannot be set: ${owned}`, 'leave it out');
   const bytes = optionBytes(type, plain);
-  if (typeof bytes === 'string') throw refusal(`option ${named(nameOrNumber, code)} ${bytes}`, `its type is ${type}: ${optionTypes[type]}`);
-  if (bytes.length > longestValue) throw refusal(`option ${named(nameOrNumber, code)} has ${bytes.length} bytes`, `${longestValue} are possible`);
+  if (typeof bytes === 'string') throw optionError(`option ${named(nameOrNumber, code)} ${bytes}`, `its type is ${type}: ${optionTypes[type]}`);
+  if (bytes.length > maxValueBytes) throw optionError(`option ${named(nameOrNumber, code)} has ${bytes.length} bytes`, `${maxValueBytes} are possible`);
   return { code, value: bytes, always };
 }
 
-function refusal(message: string, hint: string): FarmError {
+function optionError(message: string, hint: string): FarmError {
   return new FarmError('dhcp.option', message, hint);
 }
 
@@ -66,11 +63,11 @@ function named(nameOrNumber: string, code: number): string {
   return /^\d+$/.test(nameOrNumber) || knownOption(nameOrNumber) !== undefined ? optionName(code) : `${nameOrNumber}(${code})`;
 }
 
-function writtenOption(nameOrNumber: string, value: unknown): Written {
+function parseOptionSpec(nameOrNumber: string, value: unknown): OptionSpec {
   const { code: written, type, value: plain, always = false, ...unknown } = isMapping(value) ? value : { value };
   const surplus = Object.keys(unknown)[0];
-  if (surplus !== undefined) throw refusal(`an option has no "${surplus}"`, 'it may have code, type, value and always');
-  if (typeof always !== 'boolean') throw refusal('"always" is true or false', 'true sends it to clients that do not ask for it');
+  if (surplus !== undefined) throw optionError(`an option has no "${surplus}"`, 'it may have code, type, value and always');
+  if (typeof always !== 'boolean') throw optionError('"always" is true or false', 'true sends it to clients that do not ask for it');
   const code = codeOf(nameOrNumber, written);
   return { code, type: typeOf(nameOrNumber, code, type, plain), value: plain, always };
 }
@@ -83,12 +80,12 @@ function codeOf(nameOrNumber: string, written: unknown): number {
   const number = /^\d{1,3}$/.test(nameOrNumber) ? Number(nameOrNumber) : undefined;
   const own = number ?? knownOption(nameOrNumber)?.code;
   if (written !== undefined && own !== undefined && written !== own) {
-    throw refusal(`option "${nameOrNumber}" has the code ${own}`, `leave out "code", or take a name that is not ${optionName(own)}’s`);
+    throw optionError(`option "${nameOrNumber}" has the code ${own}`, `leave out "code", or take a name that is not ${optionName(own)}’s`);
   }
   const code = own ?? written;
-  if (code === undefined) throw refusal(`there is no option "${nameOrNumber}"`, privateUse);
+  if (code === undefined) throw optionError(`there is no option "${nameOrNumber}"`, privateUse);
   if (typeof code !== 'number' || !Number.isInteger(code) || code < 0 || code > 255) {
-    throw refusal(`${JSON.stringify(code)} is no option code`, 'codes are from 1 to 254');
+    throw optionError(`${JSON.stringify(code)} is not an option code`, 'codes are from 1 to 254');
   }
   return code;
 }
@@ -96,15 +93,15 @@ function codeOf(nameOrNumber: string, written: unknown): number {
 function typeOf(nameOrNumber: string, code: number, written: unknown, value: unknown): OptionType {
   if (written !== undefined) {
     if (typeof written === 'string' && isOptionType(written)) return written;
-    throw refusal(`${JSON.stringify(written)} is no type of option`, `types are ${Object.keys(optionTypes).join(', ')}`);
+    throw optionError(`${JSON.stringify(written)} is not an option type`, `types are ${Object.keys(optionTypes).join(', ')}`);
   }
   const known = knownOption(code);
   if (known !== undefined) return known.type;
-  if (typeof value !== 'string') throw refusal(`the type of option ${nameOrNumber} is not known`, privateUse);
+  if (typeof value !== 'string') throw optionError(`the type of option ${nameOrNumber} is not known`, privateUse);
   return value.startsWith('hex:') ? 'hex' : 'text';
 }
 
-/** Returns every name of an option, sorted. Options that cannot be set are among them, so that a person who mistypes one is told why. */
+/** Returns all option names, sorted. Includes reserved ones, so a user who mistypes one learns why it cannot be set. */
 export function optionNames(): readonly string[] {
   return knownOptions.flatMap(({ name, aliases }) => [name, ...aliases]).sort();
 }

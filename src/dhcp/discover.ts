@@ -1,5 +1,4 @@
-// Composes the DISCOVER that a machine would send, given its firmware and boot loader: RFC 2131 4.4.1, RFC 4578.
-// The options of iPXE, Etherboot and U-Boot are as captures have them.
+// Simulates a machine's DISCOVER (RFC 2131 4.4.1, RFC 4578). The iPXE, Etherboot and U-Boot options come from packet captures.
 import { type Ipv4, ipv4Any, type Mac, macBytes } from '../base/addresses.ts';
 import { addressesValue, dhcpMessageTypes, option, textValue, u8Value } from './options.ts';
 import type { DhcpPacket } from './packet.ts';
@@ -17,12 +16,12 @@ export interface DiscoveringMachine {
   readonly remoteId?: Buffer | undefined;
 }
 
-/** `system` is the DHCP client of an operating system, which asks for every option; the others load what the answer names. */
+/** `system` is an OS DHCP client that requests every option; the others request a boot file. */
 export type DiscoveringLoader = 'rom' | 'http' | 'ipxe' | 'etherboot' | 'system';
 
 export type DiscoveringFirmware = 'bios' | 'efi-ia32' | 'efi-x64' | 'efi-arm64' | 'uboot-arm64' | 'rpi';
 
-/** Option 93 of each firmware: the processor architecture types that IANA assigned. */
+/** IANA architecture types for option 93. */
 const architectures: Readonly<Record<DiscoveringFirmware, number>> = { bios: 0, 'efi-ia32': 6, 'efi-x64': 7, 'efi-arm64': 11, 'uboot-arm64': 22, rpi: 41 };
 /** Option 93 of UEFI HTTP boot on x86-64. */
 const httpArchitecture = 16;
@@ -30,7 +29,7 @@ const httpArchitecture = 16;
 /** Option 175 as Debian's iPXE sends it: its features, each with the value 1. */
 const ipxeFeatures: Buffer = Buffer.from('170101220101130101110101270101190101290101100102200101210101150101180101120101', 'hex');
 
-/** The largest message that one Ethernet frame carries: no option of the answer is left out that a real client could get. */
+/** A full Ethernet frame, so the reply omits nothing a real client could get. */
 const frameSize = Buffer.from([1500 >> 8, 1500 & 0xff]);
 const everyOption = Buffer.from(Array.from({ length: 254 }, (_, index) => index + 1));
 

@@ -1,23 +1,22 @@
 // Counts and logs what happens to DHCP requests; docs/reference/events.md describes the events.
-import { answered, fullBudget, spend } from '../base/budget.ts';
+import { servedClientLimits, fullBudget, spendToken } from '../base/log-budget.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Fields, Level, Log } from '../base/log.ts';
 import type { DhcpExchange } from './exchange.ts';
 import { optionName } from './options.ts';
 import type { Route } from './route.ts';
 
-/** Pause between two `dhcp.overload` events while an overload lasts, in milliseconds. */
-const overloadPause = 10_000;
+const overloadLogIntervalMs = 10_000;
 
 export class ExchangeLog {
   /** Counts of each event since the start. */
   readonly counters = new Map<string, number>();
   private readonly log: Log;
   private readonly clock: Clock;
-  /** Lines that may be logged now about requests that anybody can send. */
-  private strangerLines: ReturnType<typeof fullBudget>;
-  /** Lines that may be logged now about requests that were answered. */
-  private exchangeLines: ReturnType<typeof fullBudget>;
+  /** Log rate limit for requests that any host can send. */
+  private untrustedBudget: ReturnType<typeof fullBudget>;
+  /** Log rate limit for answered requests. */
+  private replyBudget: ReturnType<typeof fullBudget>;
   /** Requests dropped since the last `dhcp.overload` event. */
   private dropped = 0;
   private overloadTimer: NodeJS.Timeout | undefined;
@@ -25,35 +24,35 @@ export class ExchangeLog {
   constructor(log: Log, clock: Clock) {
     this.log = log;
     this.clock = clock;
-    this.strangerLines = fullBudget(clock.now());
-    this.exchangeLines = fullBudget(clock.now(), answered);
+    this.untrustedBudget = fullBudget(clock.now());
+    this.replyBudget = fullBudget(clock.now(), servedClientLimits);
   }
 
   count(event: string, times = 1): void {
     this.counters.set(event, (this.counters.get(event) ?? 0) + times);
   }
 
-  /** Counts and logs one exchange. `route` is the way that the reply went; undefined if there was none. */
+  /** Counts and logs one exchange. `route` is undefined if no reply was sent. */
   exchange(exchange: DhcpExchange, route: Route['kind'] | undefined): void {
     const { event } = exchange;
     this.count(event);
-    const isStranger = event === 'dhcp.ignore' || event === 'dhcp.other-server';
-    const { allowed, suppressed, next } = spend(isStranger ? this.strangerLines : this.exchangeLines, this.clock.now());
-    if (isStranger) this.strangerLines = next;
-    else this.exchangeLines = next;
+    const isUntrusted = event === 'dhcp.ignore' || event === 'dhcp.other-server';
+    const { allowed, suppressed, next } = spendToken(isUntrusted ? this.untrustedBudget : this.replyBudget, this.clock.now());
+    if (isUntrusted) this.untrustedBudget = next;
+    else this.replyBudget = next;
     if (!allowed) return;
     const fields = exchangeFields(exchange, route);
     this.log(exchangeLevel(exchange), event, suppressed === 0 ? fields : { ...fields, suppressed });
   }
 
-  /** Logs an event that strangers can cause at will, within a budget of lines. */
-  logBounded(level: Level, event: string, fields: Fields): void {
-    const { allowed, suppressed, next } = spend(this.strangerLines, this.clock.now());
-    this.strangerLines = next;
+  /** For events that any host can trigger. */
+  logRateLimited(level: Level, event: string, fields: Fields): void {
+    const { allowed, suppressed, next } = spendToken(this.untrustedBudget, this.clock.now());
+    this.untrustedBudget = next;
     if (allowed) this.log(level, event, suppressed === 0 ? fields : { ...fields, suppressed });
   }
 
-  /** Counts a request that was dropped. Logs the first at once, and then a sum every ten seconds while more are dropped. */
+  /** Counts a dropped request. Logs the first immediately, then a total every ten seconds. */
   overload(waiting: () => number): void {
     this.count('overload');
     this.dropped += 1;
@@ -66,7 +65,7 @@ export class ExchangeLog {
     this.overloadTimer = undefined;
     if (dropped === 0) return;
     this.log('warn', 'dhcp.overload', { dropped, waiting: waiting() });
-    this.overloadTimer = setTimeout(() => this.reportOverload(waiting), overloadPause).unref();
+    this.overloadTimer = setTimeout(() => this.reportOverload(waiting), overloadLogIntervalMs).unref();
   }
 
   close(): void {

@@ -1,20 +1,19 @@
-// Types that describe one exchange: the request as the rules read it, the answer, and the reason for it.
-// The log and whoever observes the service get the same description.
+// Types for one DHCP exchange: the parsed request, the decision and its reason. Shared by the log and observers.
 import { type Ipv4, ipv4Any, type Mac } from '../base/addresses.ts';
 import type { DhcpPacket } from './packet.ts';
 import type { BootClient, Writable } from './pxe.ts';
-import type { DhcpHost, DhcpQuestions, Leases } from './questions.ts';
+import type { DhcpHost, DhcpCallbacks, Leases } from './callbacks.ts';
 import type { RelayInformation } from './relay.ts';
 import type { Route } from './route.ts';
 
 export interface DhcpContext {
   /** Address of this server on the network that the request came from: the server identifier (option 54). */
   readonly server: Ipv4;
-  /** Names, in lower case, by which a BOOTP request may call this server in `sname` (RFC 951 section 7.3). */
+  /** Lowercase server names accepted in the BOOTP `sname` field (RFC 951 section 7.3). */
   readonly names: readonly string[];
-  readonly questions: DhcpQuestions;
+  readonly callbacks: DhcpCallbacks;
   readonly leases: Leases;
-  /** Time in milliseconds, by the clock of the leases. */
+  /** Lease time in milliseconds. */
   readonly now: number;
   /** UDP port that the request came to. 4011 is for PXE boot server requests alone. */
   readonly port: 67 | 4011;
@@ -22,44 +21,44 @@ export interface DhcpContext {
 
 /** Reason why a request got no reply, or a NAK. */
 export type DhcpReason =
-  /** The message is not a client's: another server's reply, or a type that servers send or that nobody here knows (DHCPLEASEQUERY). */
+  /** A server message or an unsupported type (DHCPLEASEQUERY). */
   | 'not-a-request'
-  /** The request does not say which machine sent it: no address that a card can have, no client identifier, no UUID. */
+  /** No valid MAC address, client identifier or UUID. */
   | 'no-mac'
-  /** The machine is not registered, and its network gives strangers nothing. */
+  /** The machine is not registered, and its network ignores unknown machines. */
   | 'unknown-machine'
-  /** An operating system asks on one card of a node, whose address another of its cards has. */
+  /** A node's OS sent the request on one NIC while another NIC holds its address. */
   | 'second-card'
   /** The machine is being registered; its requests after that are answered. */
   | 'registering'
   /** The machine's network has no dynamic range. */
   | 'no-pool'
-  /** The machine asks from a network that the farm does not have. */
+  /** The client's network is not configured. */
   | 'no-network'
   /** DHCP is off in the machine's network. */
   | 'off'
-  /** Another server gives addresses in this network; farm only names a boot file, and only to clients that ask for one. */
+  /** ProxyDHCP network: only boot file requests are answered. */
   | 'proxy'
-  /** The client takes another server's offer, or calls another server by name. */
+  /** The client selected or named another server. */
   | 'other-server'
-  /** The machine's address is of another network than the one that it asks from. */
+  /** The machine's address belongs to a different network. */
   | 'wrong-network'
   /** The client wants to use an address that is not its own. */
   | 'wrong-address'
-  /** The request names no address that it is about, or an impossible one. */
+  /** The requested address is missing or invalid. */
   | 'no-address'
   /** The server has no record of the client's lease, and another server may have one (RFC 2131 4.3.2). */
   | 'no-lease'
-  /** An address is being probed for the client, which asks again. */
+  /** An address is being probed; the client will retry. */
   | 'probing'
   /** The dynamic range has no free address. */
   | 'pool-full'
   /** The farm has nothing for the machine to boot. */
   | 'no-boot-file'
-  /** An option is not as its RFC says. */
+  /** An option violates its RFC. */
   | 'malformed';
 
-/** An exchange in the words of the log. */
+/** An exchange as it is logged. */
 export interface DhcpExchange {
   readonly event:
     | 'dhcp.offer'
@@ -84,27 +83,26 @@ export interface DhcpExchange {
   /** Name or URL of the boot file. */
   readonly file?: string;
   readonly reason?: DhcpReason;
-  /** A clause for people. */
+  /** Human-readable explanation. */
   readonly detail?: string;
-  /** Codes of options that belong into the reply, but did not fit into the client's message size, or would make its firmware drop the reply. */
+  /** Options that exceeded the client's message size or would make its firmware drop the reply. */
   readonly omitted?: readonly number[];
   /** Server whose offer the client took, or that sent a reply here. */
   readonly otherServer?: Ipv4;
 }
 
-export type DhcpAnswer =
+export type DhcpDecision =
   | {
       readonly kind: 'reply';
       readonly packet: DhcpPacket;
       readonly route: Route;
-      /** True if the reply promises a dynamic lease: it may be sent only when the lease is on the disk. */
+      /** The reply grants a dynamic lease, which must be on disk before it is sent. */
       readonly commits: boolean;
       readonly exchange: DhcpExchange;
     }
   | { readonly kind: 'silence'; readonly exchange: DhcpExchange };
 
-/** A request and what its own fields say, before anything is decided. */
-export interface ReadRequest {
+export interface ParsedRequest {
   readonly request: DhcpPacket;
   readonly context: DhcpContext;
   readonly client: BootClient;
@@ -113,9 +111,9 @@ export interface ReadRequest {
 }
 
 /** A request after the relay agent's options were read. */
-export interface LocatedRequest extends ReadRequest {
+export interface LocatedRequest extends ParsedRequest {
   readonly information: RelayInformation;
-  /** An address of the network that the client asks from. */
+  /** An address on the client's network. */
   readonly link: Ipv4;
   /** Server identifier of the reply: this server's address, or the one that the relay agent wants (RFC 5107). */
   readonly self: Ipv4;
@@ -123,15 +121,15 @@ export interface LocatedRequest extends ReadRequest {
 
 export function describeExchange(
   event: DhcpExchange['event'],
-  { message: asked, client, mac, request }: ReadRequest,
+  { message: asked, client, mac, request }: ParsedRequest,
   more: Partial<DhcpExchange>,
 ): DhcpExchange {
-  const told: Writable<DhcpExchange> = { event, asked, client };
-  if (mac !== undefined) told.mac = mac;
-  if (request.giaddr !== ipv4Any) told.relay = request.giaddr;
-  return Object.assign(told, more);
+  const description: Writable<DhcpExchange> = { event, asked, client };
+  if (mac !== undefined) description.mac = mac;
+  if (request.giaddr !== ipv4Any) description.relay = request.giaddr;
+  return Object.assign(description, more);
 }
 
-export function ignore(asked: ReadRequest, reason: DhcpReason, detail: string, host?: DhcpHost): DhcpAnswer {
+export function ignore(asked: ParsedRequest, reason: DhcpReason, detail: string, host?: DhcpHost): DhcpDecision {
   return { kind: 'silence', exchange: describeExchange('dhcp.ignore', asked, { reason, detail, host }) };
 }

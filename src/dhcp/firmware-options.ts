@@ -1,12 +1,12 @@
 // Finds options for which UEFI firmware drops a whole DHCP reply: EDK2 checks the length of each (Dhcp4Option.c).
 import type { BootClient } from './pxe.ts';
 
-/** Bytes that a value must be a multiple of, and the least and most such units. */
-type Shape = readonly [unit: number, least: number, most: number];
+/** Unit size in bytes, and the minimum and maximum number of units. */
+type LengthRule = readonly [unit: number, least: number, most: number];
 
 const any = Number.POSITIVE_INFINITY;
 
-const rows: readonly (readonly [Shape, readonly (number | readonly [first: number, last: number])[]])[] = [
+const rows: readonly (readonly [LengthRule, readonly (number | readonly [first: number, last: number])[]])[] = [
   [[4, 1, 1], [1, 2, 16, 24, 28, 35, 38, 50, 51, 54, 58, 59]],
   [[4, 1, any], [[3, 11], 41, 42, 44, 45, 48, 49, 65, [69, 76]]],
   [[4, 0, any], [68]],
@@ -19,10 +19,10 @@ const rows: readonly (readonly [Shape, readonly (number | readonly [first: numbe
   [[1, 5, any], [121]],
 ]; // biome-ignore format: a table
 
-const shapes: ReadonlyMap<number, Shape> = new Map(
-  rows.flatMap(([shape, codes]) => codes.flatMap((code) => (typeof code === 'number' ? [code] : span(code))).map((code) => [code, shape] as const)),
+const lengthRules: ReadonlyMap<number, LengthRule> = new Map(
+  rows.flatMap(([rule, codes]) => codes.flatMap((code) => (typeof code === 'number' ? [code] : span(code))).map((code) => [code, rule] as const)),
 );
-const switches: ReadonlySet<number> = new Set([19, 20, 27, 29, 30, 31, 34, 36, 39]);
+const booleanOptions: ReadonlySet<number> = new Set([19, 20, 27, 29, 30, 31, 34, 36, 39]);
 const routerSolicitation = 32;
 
 function span([first, last]: readonly [number, number]): readonly number[] {
@@ -34,16 +34,16 @@ export function isUefiRom({ loader, firmware }: Pick<BootClient, 'loader' | 'fir
   return loader === 'rom' && firmware.startsWith('efi');
 }
 
-/** Returns the reason for which UEFI firmware would drop a reply with this option, as a clause about its value; undefined if there is none. */
-export function firmwareFault(code: number, value: Buffer): string | undefined {
+/** Returns why UEFI firmware would drop a reply with this option, if it would. */
+export function uefiRejectionReason(code: number, value: Buffer): string | undefined {
   if (code === routerSolicitation) return 'some versions want one byte where an address belongs';
-  const [unit, least, most] = shapes.get(code) ?? [1, 0, any];
+  const [unit, min, max] = lengthRules.get(code) ?? [1, 0, any];
   const units = value.length / unit;
-  if (!Number.isInteger(units) || units < least || units > most) return `it has ${value.length} bytes, not ${lengthText(unit, least, most)}`;
-  return switches.has(code) && value.some((byte) => byte > 1) ? 'its value is neither 0 nor 1' : undefined;
+  if (!Number.isInteger(units) || units < min || units > max) return `it has ${value.length} bytes, not ${lengthText(unit, min, max)}`;
+  return booleanOptions.has(code) && value.some((byte) => byte > 1) ? 'its value is neither 0 nor 1' : undefined;
 }
 
-function lengthText(unit: number, least: number, most: number): string {
-  if (most !== any) return String(unit * most);
-  return unit === 1 ? `${least} or more` : `a multiple of ${unit}`;
+function lengthText(unit: number, min: number, max: number): string {
+  if (max !== any) return String(unit * max);
+  return unit === 1 ? `${min} or more` : `a multiple of ${unit}`;
 }

@@ -1,4 +1,4 @@
-// Writes a UDP datagram as an Ethernet frame, for a client that answers no ARP yet: RFC 894, RFC 791, RFC 768.
+// Encodes a UDP datagram as an Ethernet frame, for clients that cannot answer ARP yet (RFC 894, 791, 768).
 import type { Ipv4 } from '../base/addresses.ts';
 import { WireError } from '../base/errors.ts';
 
@@ -25,19 +25,18 @@ const udpHeader = 8;
 const udpAt = ethernetHeader + ipHeader;
 const payloadAt = udpAt + udpHeader;
 const udp = 17;
-/** Time to live, RFC 1700's default. A reply crosses no router, but some filters find a TTL of 1 strange. */
+/** RFC 1700's default. Replies are not routed, but some filters distrust a TTL of 1. */
 const timeToLive = 64;
 /** The flag "do not fragment", which makes the identification field meaningless (RFC 6864). */
 const dontFragment = 0x4000;
 
-/** Length of the longest payload that one Ethernet frame of 1500 bytes carries. */
-export const longestFramePayload: number = 1500 - ipHeader - udpHeader;
+export const maxFramePayloadBytes: number = 1500 - ipHeader - udpHeader;
 
-/** Returns the bytes of a frame with both checksums; the card pads a frame that is shorter than Ethernet's 60. Throws `WireError` `frame.field`. */
+/** Computes both checksums. The NIC pads frames shorter than 60 bytes. Throws `WireError` `frame.field`. */
 export function encodeUdpFrame(frame: UdpFrame): Buffer {
   const { toHardware, fromHardware, source, destination, sourcePort, destinationPort, payload } = frame;
   if (toHardware.length !== 6 || fromHardware.length !== 6) throw new WireError('frame.field', 0, 'an Ethernet address has six bytes');
-  if (payload.length > longestFramePayload) throw new WireError('frame.field', payloadAt, `${payload.length} bytes do not fit into one frame`);
+  if (payload.length > maxFramePayloadBytes) throw new WireError('frame.field', payloadAt, `${payload.length} bytes do not fit into one frame`);
   const bytes = Buffer.allocUnsafe(payloadAt + payload.length);
   bytes.set(toHardware, 0);
   bytes.set(fromHardware, 6);

@@ -1,29 +1,29 @@
-// Makes the options that every reply to one machine has, once: its network's, and those of farm.yaml (RFC 2132).
+// Encodes and caches a host's options from its network and farm.yaml (RFC 2132).
 import { broadcastAddress, netmask } from '../base/addresses.ts';
 import { addressesValue, option, textValue } from './options.ts';
-import type { Pool } from './questions.ts';
+import type { Pool } from './callbacks.ts';
 
 /** A machine, or what the machines of a pool have in common. */
 export type HostFacts = Pool['host'];
 
 export interface HostOptions {
   readonly subnetMask: Buffer;
-  /** Values by code; an option of farm.yaml stands in place of one that follows from the network. */
+  /** Values by code. farm.yaml overrides those derived from the network. */
   readonly values: ReadonlyMap<number, Buffer>;
-  /** Codes of options that go even to clients which do not ask for them. */
+  /** Options sent even when not requested. */
   readonly always: readonly number[];
   /** Codes of `values` that come from farm.yaml. */
   readonly custom: readonly number[];
 }
 
-/** Options that were made already. The farm hands out the same object for the same machine each time. */
-const made = new WeakMap<HostFacts, HostOptions>();
+/** Keyed by identity: the farm reuses one object per machine. */
+const cache = new WeakMap<HostFacts, HostOptions>();
 
 export function hostOptions(host: HostFacts): HostOptions {
-  const before = made.get(host);
-  if (before !== undefined) return before;
+  const cached = cache.get(host);
+  if (cached !== undefined) return cached;
   const options = makeOptions(host);
-  made.set(host, options);
+  cache.set(host, options);
   return options;
 }
 

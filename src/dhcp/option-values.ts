@@ -1,8 +1,8 @@
-// Makes values of DHCP options into bytes: RFC 2132, RFC 3397 for domain lists, RFC 3442 for classless routes.
+// Encodes DHCP option values: RFC 2132, RFC 3397 (domain lists), RFC 3442 (classless routes).
 import { ipv4Bytes, networkAddress, parseCidr, parseIpv4 } from '../base/addresses.ts';
 import type { OptionType } from './known-options.ts';
 
-/** Descriptions of how a value of each type is written, for messages. */
+/** Syntax of each type, for error messages. */
 export const optionTypes: Readonly<Record<OptionType, string>> = {
   ip: 'an address, e.g. 10.11.0.1',
   ips: 'an address or a list of them, e.g. [10.11.0.1, 10.11.0.2]',
@@ -24,20 +24,19 @@ export function isOptionType(text: string): text is OptionType {
   return Object.hasOwn(optionTypes, text);
 }
 
-/** Text of a complaint that continues "option x ...". */
-type Complaint = string;
+/** Completes the message "option x ...". */
+type ValidationMessage = string;
 
-/** Returns the bytes, or a complaint about the value. */
-export function optionBytes(type: OptionType, value: unknown): Buffer | Complaint {
+export function optionBytes(type: OptionType, value: unknown): Buffer | ValidationMessage {
   switch (type) {
     case 'ip':
       return ipBytes(value);
     case 'ips':
-      return each(value, ipBytes);
+      return encodeList(value, ipBytes);
     case 'ip-pairs':
-      return each(value, (pair) => {
-        const words = typeof pair === 'string' ? pair.trim().split(/\s+/) : [];
-        return words.length === 2 ? each(words, ipBytes) : complaint(pair, 'two addresses');
+      return encodeList(value, (pair) => {
+        const addresses = typeof pair === 'string' ? pair.trim().split(/\s+/) : [];
+        return addresses.length === 2 ? encodeList(addresses, ipBytes) : invalidValue(pair, 'two addresses');
       });
     case 'u8':
       return integerBytes(value, 1, 0, 0xff);
@@ -48,28 +47,28 @@ export function optionBytes(type: OptionType, value: unknown): Buffer | Complain
     case 'i32':
       return integerBytes(value, 4, -0x80000000, 0x7fffffff);
     case 'bool':
-      return typeof value === 'boolean' ? Buffer.from([value ? 1 : 0]) : complaint(value, 'true or false');
+      return typeof value === 'boolean' ? Buffer.from([value ? 1 : 0]) : invalidValue(value, 'true or false');
     case 'text':
       return textBytes(value);
     case 'codes':
-      return each(value, (item) => integerBytes(item, 1, 0, 0xff));
+      return encodeList(value, (item) => integerBytes(item, 1, 0, 0xff));
     case 'u16s':
-      return each(value, (item) => integerBytes(item, 2, 0, 0xffff));
+      return encodeList(value, (item) => integerBytes(item, 2, 0, 0xffff));
     case 'domains':
-      return each(value, domainBytes);
+      return encodeList(value, domainBytes);
     case 'routes':
-      return each(value, routeBytes);
+      return encodeList(value, routeBytes);
     case 'hex':
       return hexBytes(value);
   }
 }
 
-function complaint(value: unknown, wanted: string): Complaint {
+function invalidValue(value: unknown, wanted: string): ValidationMessage {
   return `has ${JSON.stringify(value) ?? 'nothing'}, which is not ${wanted}`;
 }
 
 /** Joins the bytes of all items; a single value is a list of one. */
-function each(value: unknown, bytesOf: (item: unknown) => Buffer | Complaint): Buffer | Complaint {
+function encodeList(value: unknown, bytesOf: (item: unknown) => Buffer | ValidationMessage): Buffer | ValidationMessage {
   const items: readonly unknown[] = Array.isArray(value) ? value : [value];
   if (items.length === 0) return 'has an empty list';
   const parts: Buffer[] = [];
@@ -81,49 +80,49 @@ function each(value: unknown, bytesOf: (item: unknown) => Buffer | Complaint): B
   return Buffer.concat(parts);
 }
 
-function ipBytes(value: unknown): Buffer | Complaint {
+function ipBytes(value: unknown): Buffer | ValidationMessage {
   const address = typeof value === 'string' ? parseIpv4(value.trim()) : undefined;
-  return address === undefined ? complaint(value, 'an IPv4 address') : ipv4Bytes(address);
+  return address === undefined ? invalidValue(value, 'an IPv4 address') : ipv4Bytes(address);
 }
 
-function integerBytes(value: unknown, size: 1 | 2 | 4, least: number, most: number): Buffer | Complaint {
-  if (typeof value !== 'number' || !Number.isInteger(value) || value < least || value > most)
-    return complaint(value, `a whole number from ${least} to ${most}`);
+function integerBytes(value: unknown, size: 1 | 2 | 4, min: number, max: number): Buffer | ValidationMessage {
+  if (typeof value !== 'number' || !Number.isInteger(value) || value < min || value > max)
+    return invalidValue(value, `a whole number from ${min} to ${max}`);
   const bytes = Buffer.alloc(size);
-  if (least < 0) bytes.writeIntBE(value, 0, size);
+  if (min < 0) bytes.writeIntBE(value, 0, size);
   else bytes.writeUIntBE(value, 0, size);
   return bytes;
 }
 
-/** Returns the bytes of a text. YAML reads `252: 5` as a number, which stands for its digits. A NUL would end the text in most clients. */
-function textBytes(value: unknown): Buffer | Complaint {
+/** Accepts numbers, since YAML parses `252: 5` as one. Rejects NUL, which truncates the text in most clients. */
+function textBytes(value: unknown): Buffer | ValidationMessage {
   const text = typeof value === 'number' ? String(value) : value;
-  if (typeof text !== 'string' || text === '' || text.includes('\0')) return complaint(value, 'text');
+  if (typeof text !== 'string' || text === '' || text.includes('\0')) return invalidValue(value, 'text');
   return Buffer.from(text, 'utf8');
 }
 
 /** Returns a domain name as labels of 1 to 63 bytes, 255 in all (RFC 1035 3.1). RFC 3397 allows compression, but some clients cannot read it. */
-function domainBytes(value: unknown): Buffer | Complaint {
+function domainBytes(value: unknown): Buffer | ValidationMessage {
   const labels = typeof value === 'string' ? value.replace(/\.$/, '').split('.') : [];
   const length = labels.reduce((sum, label) => sum + 1 + label.length, 1);
   if (length > 255 || labels.length === 0 || !labels.every((label) => /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/i.test(label))) {
-    return complaint(value, 'a domain name');
+    return invalidValue(value, 'a domain name');
   }
   return Buffer.concat([...labels.flatMap((label) => [Buffer.from([label.length]), Buffer.from(label, 'latin1')]), Buffer.alloc(1)]);
 }
 
 /** Returns a classless route: prefix length, the bytes of the network that the prefix covers, router (RFC 3442). */
-function routeBytes(value: unknown): Buffer | Complaint {
+function routeBytes(value: unknown): Buffer | ValidationMessage {
   const [network, router, ...more] = typeof value === 'string' ? value.trim().split(/\s+(?:via\s+)?/) : [];
   const cidr = parseCidr(network === 'default' ? '0.0.0.0/0' : (network ?? ''));
   const via = parseIpv4(router ?? '');
-  if (cidr === undefined || via === undefined || more.length > 0) return complaint(value, 'a network and a router');
+  if (cidr === undefined || via === undefined || more.length > 0) return invalidValue(value, 'a network and a router');
   const significant = ipv4Bytes(networkAddress(cidr)).subarray(0, Math.ceil(cidr.prefix / 8));
   return Buffer.concat([Buffer.from([cidr.prefix]), significant, ipv4Bytes(via)]);
 }
 
-/** Returns bytes written in hex. An empty value is possible: some options only have to be there. */
-function hexBytes(value: unknown): Buffer | Complaint {
+/** Decodes hex. An empty value is valid for flag options. */
+function hexBytes(value: unknown): Buffer | ValidationMessage {
   const digits = typeof value === 'string' ? value.replace(/^hex:/, '').replaceAll(/[\s:-]/g, '') : '?';
-  return /^([0-9a-f]{2})*$/i.test(digits) ? Buffer.from(digits, 'hex') : complaint(value, 'bytes in hex');
+  return /^([0-9a-f]{2})*$/i.test(digits) ? Buffer.from(digits, 'hex') : invalidValue(value, 'bytes in hex');
 }

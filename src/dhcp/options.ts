@@ -37,7 +37,7 @@ export const option = {
   clientUuid: 97,
   subnetSelection: 118,
   etherbootMagic: 128,
-  /** TFTP servers of Cisco and GRUB; a container of Etherboot's. */
+  /** TFTP servers for Cisco and GRUB; encapsulated options for Etherboot. */
   tftpServers: 150,
   ipxe: 175,
 } as const;
@@ -119,7 +119,7 @@ export function textValue(text: string): Buffer {
   return Buffer.from(text, 'utf8');
 }
 
-/** Splits a container (43, 82, 175) into its sub-options, up to END or the first that is cut short. Of two with one code the later counts. */
+/** Parses encapsulated options (43, 82, 175) up to END or a truncated one. The last duplicate wins. */
 export function subOptions(container: Buffer): ReadonlyMap<number, Buffer> {
   const found = new Map<number, Buffer>();
   for (let at = 0; at < container.length; ) {

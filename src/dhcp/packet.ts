@@ -18,24 +18,24 @@ import { WireError } from '../base/errors.ts';
 //   | cookie 4, options ...         |
 //   +-------------------------------+
 
-/** A BOOTP or DHCP message. The encoder fills nothing in: every field of a reply is what goes on the wire. */
+/** A BOOTP or DHCP message. The encoder applies no defaults. */
 export interface DhcpPacket {
   readonly op: 'request' | 'reply';
   /** Hardware type (IANA): 1 Ethernet, 6 IEEE 802, 32 InfiniBand. */
   readonly htype: number;
   readonly hops: number;
   readonly xid: number;
-  /** Seconds since the client began to ask. */
+  /** Seconds since the client started the exchange. */
   readonly secs: number;
   /** Flags; the top bit asks for broadcast replies. */
   readonly flags: number;
   /** Address that the client has and answers ARP for. */
   readonly ciaddr: Ipv4;
-  /** Address that the client is given. */
+  /** Address assigned to the client. */
   readonly yiaddr: Ipv4;
-  /** Address of the server that has the boot file. */
+  /** Boot server address. */
   readonly siaddr: Ipv4;
-  /** Address of the relay agent that passed the request on. */
+  /** Relay agent address. */
   readonly giaddr: Ipv4;
   /** Hardware address of the client, 0 to 16 bytes: IPoIB sends none (RFC 4390). */
   readonly chaddr: Buffer;
@@ -62,14 +62,11 @@ const chaddrLength = 16;
 const snameLength = 64;
 const fileLength = 128;
 /** Shortest message: 236 bytes and the 64 of RFC 951's vendor area. Linux's kernel client ignores shorter replies. */
-export const shortestDatagram = 300;
-/**
- * Longest message that is read: more than the frame of any card or relay holds without jumbo frames. A client repeats an option to make it longer than 255
- * bytes, not a thousand times.
- */
-const longestDatagram = 4096;
-const longestPart = 255;
-const nothing = Buffer.alloc(0);
+export const minDatagramBytes = 300;
+/** Larger than any non-jumbo frame. Limits how often an option can be repeated. */
+const maxDatagramBytes = 4096;
+const maxOptionPartBytes = 255;
+const emptyBuffer = Buffer.alloc(0);
 
 const pad = 0;
 const end = 255;
@@ -79,8 +76,8 @@ const relayAgent = 82;
 
 /** Reads one message. Throws `WireError`: `short`, `dhcp.long`, `dhcp.op`, `dhcp.hlen`, `dhcp.option`, `dhcp.overload`. */
 export function decodePacket(datagram: Buffer): DhcpPacket {
-  if (datagram.length > longestDatagram)
-    throw new WireError('dhcp.long', longestDatagram, `${datagram.length} bytes, no client sends more than ${longestDatagram}`);
+  if (datagram.length > maxDatagramBytes)
+    throw new WireError('dhcp.long', maxDatagramBytes, `${datagram.length} bytes, no client sends more than ${maxDatagramBytes}`);
   const reader = new ByteReader(datagram);
   const op = reader.u8();
   if (op !== 1 && op !== 2) throw new WireError('dhcp.op', 0, `op is ${op}, neither request (1) nor reply (2)`);
@@ -125,7 +122,7 @@ export function decodePacket(datagram: Buffer): DhcpPacket {
     sname: (overloaded & 2) !== 0 ? '' : untilNul(datagram, snameAt, snameLength),
     file: (overloaded & 1) !== 0 ? '' : untilNul(datagram, fileAt, fileLength),
     cookie,
-    vendor: cookie ? nothing : withoutTrailingZeros(reader.rest()),
+    vendor: cookie ? emptyBuffer : withoutTrailingZeros(reader.rest()),
     options,
   };
 }
@@ -183,7 +180,7 @@ export function encodePacket(packet: DhcpPacket): Buffer {
   const { chaddr, options, vendor } = packet;
   if (chaddr.length > chaddrLength) throw new WireError('dhcp.field', chaddrAt, `hardware address of ${chaddr.length} bytes`);
   const length = packet.cookie ? datagramLength(options) : headerLength + vendor.length;
-  const bytes = Buffer.allocUnsafe(Math.max(length, shortestDatagram)).fill(0); // allocUnsafe takes bytes from Node's pool: a buffer of its own costs more than all that is written
+  const bytes = Buffer.allocUnsafe(Math.max(length, minDatagramBytes)).fill(0); // allocUnsafe uses Node's pool; a separate allocation would cost more than the encoding
   bytes[0] = packet.op === 'request' ? 1 : 2;
   bytes[1] = packet.htype;
   bytes[2] = chaddr.length;
@@ -203,8 +200,8 @@ export function encodePacket(packet: DhcpPacket): Buffer {
   return bytes;
 }
 
-/** Length of the longest name in `file`, which must end with a NUL: some ROMs read on without one. */
-export const longestFile = fileLength - 1;
+/** Leaves space for the NUL, without which some ROMs read past the field. */
+export const maxFileNameBytes = fileLength - 1;
 
 function putAddress(bytes: Buffer, at: number, address: Ipv4): void {
   if (address !== ipv4Any) bytes.writeUInt32BE(ipv4Number(address), at);
@@ -237,10 +234,10 @@ function putOption(bytes: Buffer, from: number, code: number, value: Buffer): nu
   let at = from;
   let done = 0;
   do {
-    const part = Math.min(longestPart, value.length - done);
+    const part = Math.min(maxOptionPartBytes, value.length - done);
     bytes[at] = code;
     bytes[at + 1] = part;
-    // `subarray` is called only for a value that is cut: most values are a few bytes.
+    // Avoid `subarray` in the common case of a short, unsplit value.
     bytes.set(part === value.length ? value : value.subarray(done, done + part), at + 2);
     at += 2 + part;
     done += part;
@@ -248,12 +245,12 @@ function putOption(bytes: Buffer, from: number, code: number, value: Buffer): nu
   return at;
 }
 
-/** Returns the bytes that an option with this value takes on the wire. */
+/** Returns an option's encoded size. */
 export function optionLength(value: Buffer): number {
-  return value.length + 2 * Math.max(1, Math.ceil(value.length / longestPart));
+  return value.length + 2 * Math.max(1, Math.ceil(value.length / maxOptionPartBytes));
 }
 
-/** Returns the bytes that a message with a cookie and these options takes before it is padded. */
+/** Returns the encoded message size, with cookie and without padding. */
 export function datagramLength(options: ReadonlyMap<number, Buffer>): number {
   let length = headerLength + 4 + 1;
   for (const value of options.values()) length += optionLength(value);

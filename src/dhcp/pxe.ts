@@ -1,5 +1,4 @@
-// Tells the firmware and the boot loader of a client from its DHCP options: RFC 4578, RFC 5970.
-// Also after the sources of iPXE, Etherboot 5.4 and U-Boot.
+// Identifies a client's firmware and boot loader from its DHCP options. Based on RFC 4578, RFC 5970 and the iPXE, Etherboot 5.4 and U-Boot sources.
 import { type Options, option, readText, readU16s, subOptions } from './options.ts';
 import type { DhcpPacket } from './packet.ts';
 
@@ -20,29 +19,26 @@ type Firmware =
   | 'rpi'
   | 'other';
 
-/**
- * The program that asks: the firmware's ROM, a boot loader that took over from it, or `none` of them, which is the client of an operating system or its
- * initramfs, such as udhcpc, the kernel's `ip=dhcp` or anaconda. PXELINUX never asks: it goes on with the answer that its ROM got.
- */
+/** The sender of a request. `none` is an OS or initramfs client, such as udhcpc, the kernel's `ip=dhcp` or anaconda. PXELINUX sends no request; it reuses the ROM's reply. */
 type Loader = 'rom' | 'ipxe' | 'etherboot' | 'uboot' | 'none';
 
 export interface BootClient {
   readonly firmware: Firmware;
-  /** Boot loader that asks. gPXE counts as `ipxe`, whose options it shares. */
+  /** gPXE counts as `ipxe`, whose options it shares. */
   readonly loader: Loader;
-  /** True for gPXE, which runs no script that begins with `#!ipxe`. */
+  /** gPXE cannot run `#!ipxe` scripts. */
   readonly gpxe?: boolean;
-  /** True for UEFI HTTP boot, which takes only a URL, in an answer whose option 60 says HTTPClient. */
+  /** UEFI HTTP boot, which requires a URL and HTTPClient in option 60 of the reply. */
   readonly http: boolean;
-  /** True if option 60 says PXEClient; iPXE says so too. */
+  /** Option 60 is PXEClient, which includes iPXE. */
   readonly pxe: boolean;
-  /** True for a BOOTP request, which has no option 53. A BOOTP client says nothing else of itself: with loader `none` it may still be a boot ROM. */
+  /** No option 53. BOOTP clients do not identify themselves, so loader `none` may still be a boot ROM. */
   readonly bootp: boolean;
   /** Codes of option 93 in the client's order; empty if the client sent none. */
   readonly architectures: readonly number[];
   /** Option 60. */
   readonly vendorClass?: string;
-  /** Option 97 in the order in which its bytes came. Some firmware swaps the bytes of the first three groups, so a registry compares both orders. */
+  /** Option 97 in wire order. Some firmware byte-swaps the first three groups, so lookups must try both orders. */
   readonly uuid?: string;
   /** Features that this iPXE was built with, e.g. `http`, `bzimage`, `efi`; empty for other loaders. */
   readonly features: ReadonlySet<string>;
@@ -50,7 +46,7 @@ export interface BootClient {
   readonly ipxeVersion?: string;
 }
 
-/** A type whose fields can be set, for objects under construction: a spread for each optional field costs more than the rest of reading a request. */
+/** For building objects by assignment: a spread per optional field costs more than the rest of parsing a request. */
 export type Writable<T> = { -readonly [Key in keyof T]: T[Key] };
 
 /** Firmware by IANA's "Processor Architecture Types". 7 and 9 are both x86-64: RFC 4578 and its errata name them the other way round, and ROMs send either. */
@@ -87,11 +83,11 @@ const firmwareByArchitecture: ReadonlyMap<number, Firmware> = new Map([
   [41, 'rpi'],
 ]);
 
-/** Option 60 of the Raspberry Pi's boot ROM, which claims to be a PC BIOS in these words. Only its hardware address tells the two apart. */
+/** The Raspberry Pi boot ROM sends the same option 60 as a PC BIOS. Only the MAC address distinguishes them. */
 const raspberryPiClass = 'PXEClient:Arch:00000:UNDI:002001';
 const raspberryPiVendors: ReadonlySet<number> = new Set([0xb827eb, 0xdca632, 0xe45f01, 0x28cdc1, 0xd83add, 0x2ccf67]);
 
-/** Names of the sub-options of 175 by which iPXE says what was compiled in (its features.h). */
+/** Sub-options of 175 that list iPXE's compiled-in features (features.h). */
 const ipxeFeatures: ReadonlyMap<number, string> = new Map([
   [0x10, 'pxe-extensions'],
   [0x11, 'iscsi'],
@@ -123,13 +119,13 @@ export const ipxeNoProxyTag = 0xb0;
 
 /** Option 128: E4 "Eth" and version 0.0. Etherboot reads its own options (129 to 192) only in an answer that has this one. */
 export const etherbootMagic: Buffer = Buffer.from([0xe4, 0x45, 0x74, 0x68, 0, 0]);
-/** Code of Etherboot's card in option 150; 177 is its architecture. Only this option tells an Etherboot built with PXE_DHCP_STRICT from a PXE ROM. */
-const etherbootCardTag = 175;
+/** NIC sub-option of option 150 (177 is the architecture). Nothing else distinguishes Etherboot built with PXE_DHCP_STRICT from a PXE ROM. */
+const etherbootNicTag = 175;
 
 const noFeatures: ReadonlySet<string> = new Set();
 const noParts: ReadonlyMap<number, Buffer> = new Map();
 
-/** Reads who the client is. Never throws: an option that is not as its RFC says is read as far as possible. */
+/** Classifies the client. Never throws; malformed options are parsed as far as possible. */
 export function bootClient(packet: DhcpPacket): BootClient {
   const { options } = packet;
   const vendorClass = readText(options, option.vendorClass);
@@ -155,7 +151,7 @@ export function bootClient(packet: DhcpPacket): BootClient {
   return client;
 }
 
-/** Returns the firmware of the first known code; RFC 4578 2.1 allows several. A client without option 93 is older than it, and so a PC BIOS, or U-Boot. */
+/** Uses the first known code (RFC 4578 2.1 allows several). Clients that predate option 93 are PC BIOS or U-Boot. */
 function firmwareOf(architectures: readonly number[], vendorClass = ''): Firmware {
   for (const code of architectures) {
     const firmware = firmwareByArchitecture.get(code);
@@ -178,7 +174,7 @@ function isUboot(vendorClass: string): boolean {
 function loaderOf(options: Options, vendorClass = ''): Loader {
   // Etherboot is tried first, because it sends an option 175 too.
   if (vendorClass.startsWith('Etherboot') || hasEtherbootMark(options)) return 'etherboot';
-  // iPXE is told by its own options, not by option 60, in which it says PXEClient: taken for a ROM, iPXE would be handed itself again for ever.
+  // iPXE's option 60 is also PXEClient. Mistaking it for a ROM would chainload iPXE forever.
   const classes = userClasses(options.get(option.userClass));
   if (classes.includes('iPXE') || classes.includes('gPXE') || options.has(option.ipxe)) return 'ipxe';
   if (vendorClass.startsWith('PXEClient') || vendorClass.startsWith('HTTPClient')) return 'rom';
@@ -189,16 +185,13 @@ function hasEtherbootMark(options: Options): boolean {
   const magic = options.get(option.etherbootMagic);
   if (magic?.subarray(0, 4).equals(etherbootMagic.subarray(0, 4)) === true) return true;
   const container = options.get(option.tftpServers);
-  // Option 150 of GRUB and Cisco is a list of addresses; Etherboot's is a container that begins with its card.
-  return container !== undefined && container[0] === etherbootCardTag && subOptions(container).has(etherbootCardTag);
+  // For GRUB and Cisco, option 150 lists addresses; Etherboot's starts with the NIC sub-option.
+  return container !== undefined && container[0] === etherbootNicTag && subOptions(container).has(etherbootNicTag);
 }
 
 const noClasses: readonly string[] = [];
 
-/**
- * Returns the user classes of option 77. RFC 3004 wants a length before each class, and iPXE sends its name without one: both readings are returned if the
- * first is possible.
- */
+/** Parses option 77. RFC 3004 requires a length prefix per class, which iPXE omits, so both interpretations are returned. */
 function userClasses(value: Buffer | undefined): readonly string[] {
   if (value === undefined || value.length === 0) return noClasses;
   const raw = value.toString('latin1').replace(/\0+$/, '');
@@ -224,7 +217,7 @@ function featuresOf(encapsulated: ReadonlyMap<number, Buffer>): ReadonlySet<stri
 const noUuid = '0'.repeat(32);
 const erasedUuid = 'f'.repeat(32);
 
-/** Reads option 97: type 0 and 16 bytes. Boards without a UUID send all zeros or all ones, which would make one machine of them all. */
+/** Parses option 97 (type 0, 16 bytes). Ignores all zeros and all ones, which boards without a UUID send. */
 function uuidOf(value: Buffer | undefined): string | undefined {
   if (value === undefined || value.length !== 17 || value[0] !== 0) return undefined;
   const hex = value.toString('hex', 1);
@@ -237,7 +230,7 @@ export function isInitramfs(client: Pick<BootClient, 'vendorClass'>): boolean {
   return client.vendorClass === 'farm-initramfs' || startsFromMedium(client);
 }
 
-/** Returns true for farm's initramfs on a medium that has the whole image. Its request begins a boot, as that of a ROM does. */
+/** Detects farm's initramfs on a full-image medium. Like a ROM's, its request marks the start of a boot. */
 export function startsFromMedium({ vendorClass }: Pick<BootClient, 'vendorClass'>): boolean {
   return vendorClass === 'farm-medium';
 }

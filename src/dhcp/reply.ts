@@ -7,14 +7,13 @@ import { type HostFacts, type HostOptions, hostOptions } from './host-options.ts
 import { addressesValue, type Options, option, textValue, u8Value, u32Value } from './options.ts';
 import { broadcastFlag, type DhcpPacket } from './packet.ts';
 import { type BootClient, etherbootMagic } from './pxe.ts';
-import type { BootFile, DhcpHost } from './questions.ts';
+import type { BootFile, DhcpHost } from './callbacks.ts';
 
-/** Everything that a reply is composed of. */
 export interface ReplyParts {
   readonly request: DhcpPacket;
   readonly client: BootClient;
   readonly host: DhcpHost;
-  /** The host of the pool for a leased address, else the same as `host`: the key under which the bytes of the network's options are kept. */
+  /** Cache key for `hostOptions`: the pool's shared host entry for a dynamic lease, otherwise `host`. */
   readonly facts: HostFacts;
   readonly bootFile: BootFile | undefined;
   /** Address of this server: the server identifier (option 54). */
@@ -25,7 +24,7 @@ export interface ReplyParts {
 
 export interface ComposedReply {
   readonly packet: DhcpPacket;
-  /** Codes of options that belong into the reply, but for which the client has no room, or would drop it. */
+  /** Options that did not fit or would make the client drop the reply. */
   readonly omitted: readonly number[];
 }
 
@@ -40,8 +39,8 @@ const infinite = 0xffffffff;
 const empty = Buffer.alloc(0);
 const noOptions: Options = new Map();
 
-/** Order of the options for a client that does not say what it wants, and for BOOTP, where 64 bytes have to do. */
-const defaultWishes: readonly number[] = [
+/** Option priority for clients without a parameter request list, including BOOTP with its 64-byte limit. */
+const defaultParameterList: readonly number[] = [
   option.routers,
   option.hostName,
   option.nameServers,
@@ -54,25 +53,25 @@ const defaultWishes: readonly number[] = [
   option.bootFileName,
 ];
 
-export function composeReply(kind: LeaseReplyKind, terms: ReplyParts): ComposedReply {
-  const { request, client, host, bootFile } = terms;
-  const { options, omitted } = kind === 'bootp' && !request.cookie ? { options: noOptions, omitted: [] } : chosenOptions(kind, terms);
+export function composeReply(kind: LeaseReplyKind, parts: ReplyParts): ComposedReply {
+  const { request, client, host, bootFile } = parts;
+  const { options, omitted } = kind === 'bootp' && !request.cookie ? { options: noOptions, omitted: [] } : chosenOptions(kind, parts);
   return {
     omitted,
     packet: {
-      ...echoed(request),
+      ...baseReply(request),
       ciaddr: kind === 'offer' ? ipv4Any : request.ciaddr,
       yiaddr: kind === 'inform' ? ipv4Any : host.address,
       siaddr: bootFile?.kind === 'tftp' ? bootFile.server : host.server,
       file: fileField(usableName(client, bootFile)),
-      // The vendor area follows the client's cookie (RFC 951): a client that sends none reads no options.
+      // A BOOTP client that sent no magic cookie reads no options (RFC 951).
       cookie: kind !== 'bootp' || request.cookie,
       options,
     },
   };
 }
 
-/** Composes a NAK, which tells a client that it may not use the address it wants; `why` is for people (option 56). */
+/** `why` is sent as option 56. */
 export function composeNak(request: DhcpPacket, client: BootClient, server: Ipv4, why: string): ComposedReply {
   const options = new Map<number, Buffer>([
     [option.messageType, nakValue],
@@ -86,12 +85,12 @@ export function composeNak(request: DhcpPacket, client: BootClient, server: Ipv4
   return {
     omitted: into.omitted,
     // A relay must broadcast a NAK, because the client may not own the address that the NAK would be sent to (RFC 2131 4.3.2).
-    packet: { ...echoed(request), flags: relayed ? request.flags | broadcastFlag : request.flags, options },
+    packet: { ...baseReply(request), flags: relayed ? request.flags | broadcastFlag : request.flags, options },
   };
 }
 
-/** Returns a reply with the fields that come back as they were. `hops` is one of them, against table 3: relays look at it, and dnsmasq, Kea and ISC keep it. */
-export function echoed(request: DhcpPacket): DhcpPacket {
+/** Returns a reply with the fields copied from the request. Contrary to table 3 these include `hops`: relays check it, and dnsmasq, Kea and ISC preserve it. */
+export function baseReply(request: DhcpPacket): DhcpPacket {
   const { htype, hops, xid, flags, giaddr, chaddr } = request;
   return {
     op: 'reply',
@@ -113,11 +112,11 @@ export function echoed(request: DhcpPacket): DhcpPacket {
   };
 }
 
-function chosenOptions(kind: LeaseReplyKind, terms: ReplyParts): { options: Map<number, Buffer>; omitted: number[] } {
-  const { request, server, rapid, facts } = terms;
+function chosenOptions(kind: LeaseReplyKind, parts: ReplyParts): { options: Map<number, Buffer>; omitted: number[] } {
+  const { request, server, rapid, facts } = parts;
   const known = hostOptions(facts);
   const options = new Map<number, Buffer>();
-  const seconds = leaseTime(terms.host);
+  const seconds = leaseTime(parts.host);
   if (kind !== 'bootp') {
     options.set(option.messageType, kind === 'offer' ? offerValue : ackValue);
     options.set(option.serverIdentifier, addressesValue([server]));
@@ -125,30 +124,30 @@ function chosenOptions(kind: LeaseReplyKind, terms: ReplyParts): { options: Map<
     if (rapid) options.set(option.rapidCommit, empty);
   }
   options.set(option.subnetMask, known.subnetMask);
-  copyOption(options, request.options, option.relayAgentInformation); // a relay drops a reply without this option, so it goes in whatever the room (RFC 3046 2.2)
-  copyOption(options, request.options, option.subnetSelection); // a client that sent this option takes no reply without it (RFC 3011 2)
+  copyOption(options, request.options, option.relayAgentInformation); // always echoed, or the relay drops the reply (RFC 3046 2.2)
+  copyOption(options, request.options, option.subnetSelection); // always echoed, or the client drops the reply (RFC 3011 2)
 
-  const into = boundedOptions(options, request, terms.client);
-  const name = usableName(terms.client, terms.bootFile);
-  putBootOptions(into, request, terms.client, terms.bootFile, name);
-  // Option 61 comes back, so that clients behind one hardware address know their own replies (RFC 6842).
+  const into = boundedOptions(options, request, parts.client);
+  const name = usableName(parts.client, parts.bootFile);
+  putBootOptions(into, request, parts.client, parts.bootFile, name);
+  // Echo option 61, so clients sharing a MAC address can recognize their replies (RFC 6842).
   if (kind !== 'bootp') putOption(into, option.clientIdentifier, request.options.get(option.clientIdentifier));
-  const due = (code: number) => wish(code, kind, terms, known, name, seconds);
-  for (const code of known.always) putOption(into, code, due(code));
-  // Options that the client asks for go in the client's order (RFC 2132 9.8).
-  const asked = request.options.get(option.parameterRequestList);
-  for (const code of asked ?? defaultWishes) putOption(into, code, due(code));
-  if (asked === undefined) for (const code of known.custom) putOption(into, code, due(code));
+  const valueFor = (code: number) => replyOptionValue(code, kind, parts, known, name, seconds);
+  for (const code of known.always) putOption(into, code, valueFor(code));
+  // Preserve the order of the parameter request list (RFC 2132 9.8).
+  const requested = request.options.get(option.parameterRequestList);
+  for (const code of requested ?? defaultParameterList) putOption(into, code, valueFor(code));
+  if (requested === undefined) for (const code of known.custom) putOption(into, code, valueFor(code));
   return into;
 }
 
-/** Returns the value of option 51: seconds, or all ones for a lease without end. */
+/** Returns option 51: seconds, or all ones for an infinite lease. */
 function leaseTime(host: DhcpHost): number {
   return Math.max(1, Math.min(Math.floor(host.leaseSeconds), infinite));
 }
 
-function wish(code: number, kind: LeaseReplyKind, terms: ReplyParts, known: HostOptions, name: Buffer | undefined, seconds: number): Buffer | undefined {
-  const { host, client, bootFile } = terms;
+function replyOptionValue(code: number, kind: LeaseReplyKind, parts: ReplyParts, known: HostOptions, name: Buffer | undefined, seconds: number): Buffer | undefined {
+  const { host, client, bootFile } = parts;
   const custom = known.values.get(code);
   switch (code) {
     case option.hostName:

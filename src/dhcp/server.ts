@@ -1,65 +1,64 @@
-// The DHCP and BOOTP service of one network interface: reads requests and sends the replies (RFC 2131, RFC 951).
-// The ports are 67, and 4011 for PXE boot server requests (PXE 2.1).
+// DHCP and BOOTP server for one interface (RFC 2131, RFC 951), on port 67 and the PXE 2.1 boot server port 4011.
 import type { Socket } from 'node:dgram';
 import { hostname } from 'node:os';
 import { type Ipv4, ipv4Any, parseIpv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
-import { FarmError, sentence, systemCode, WireError } from '../base/errors.ts';
+import { FarmError, errorMessage, systemCode, WireError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { openUdp } from '../base/network/datagrams.ts';
-import { type FrameDoor, openFrames } from '../base/network/ethernet-frames.ts';
+import { type FrameSocket, openFrameSocket } from '../base/network/ethernet-frames.ts';
 import type { Service } from '../base/service.ts';
-import { answerDhcp, type DhcpAnswer, type DhcpContext, type DhcpExchange } from './answer.ts';
+import { answerDhcp, type DhcpDecision, type DhcpContext, type DhcpExchange } from './answer.ts';
 import { ExchangeLog } from './exchange-log.ts';
-import { type Arrived, Intake } from './intake.ts';
-import { deliver, type UdpAddress } from './outlet.ts';
+import { type QueuedRequest, RequestQueue } from './request-queue.ts';
+import { deliverReply, type UdpAddress } from './send-reply.ts';
 import { type DhcpPacket, decodePacket, encodePacket } from './packet.ts';
-import type { DhcpQuestions, Leases } from './questions.ts';
+import type { DhcpCallbacks, Leases } from './callbacks.ts';
 import type { Route } from './route.ts';
-import { UnheardReplies } from './unheard.ts';
+import { BroadcastFallback } from './broadcast-fallback.ts';
 import { UnsavedReplies } from './unsaved-replies.ts';
 
 export interface DhcpServerOptions {
   /** Address of the server on the network that it serves: the server identifier (option 54). */
   readonly address: Ipv4;
-  /** Name of the only interface to receive and send on. Without a name the routing table decides where a broadcast leaves, and no frames are sent. */
+  /** Interface to bind to. If absent, broadcasts follow the routing table and no raw frames are sent. */
   readonly interface?: string;
   /** UDP port of requests, by default 67; replies to relay agents go to the same number. */
   readonly port?: number;
-  /** UDP port on which PXE ROMs ask a boot server, by default 4011. */
+  /** PXE boot server port, by default 4011. */
   readonly bootServerPort?: number;
   /** UDP port of clients, by default 68. */
   readonly clientPort?: number;
-  readonly questions: DhcpQuestions;
-  /** The dynamic leases. `stable` settles when every lease granted so far is on the disk: replies that promise a lease wait for that. */
+  readonly callbacks: DhcpCallbacks;
+  /** `stable` resolves once all granted leases are on disk. Replies that grant a lease wait for it. */
   readonly leases: Leases & { stable(): Promise<void> };
   readonly log: Log;
-  /** Called for every request that the rules decided on, answered or not, once its reply is sent. */
+  /** Called for every decided request, after the reply (if any) is sent. */
   readonly observe?: (exchange: DhcpExchange, sourcePort: number) => void;
   readonly clock: Clock;
 }
 
 export interface DhcpService extends Service {
   /**
-   * Counts of each event since the start: `received`, `garbage`, `repeated`, `overload`, `send-failed`, `unkept`, `fault`, and those of the exchanges
+   * Counts of each event since the start: `received`, `garbage`, `repeated`, `overload`, `send-failed`, `dropUnsaved`, `logError`, and those of the exchanges
    * (`dhcp.offer`, ...).
    */
   counters(): ReadonlyMap<string, number>;
 }
 
 /** Bytes of the socket's receive buffer: 100 ms of 10,000 exchanges a second, whose datagrams take up to 2.3 kB each. */
-const receiveBuffer = 4 << 20;
+const receiveBufferBytes = 4 << 20;
 
-/** Answers between two looks at the sockets. Each look brings up to 32 datagrams, so reading keeps ahead, and `Intake` decides what is dropped. */
-const answersInTurn = 8;
+/** Each socket poll reads up to 32 datagrams, so reading stays ahead and `RequestQueue` decides what is dropped. */
+const requestsPerBatch = 8;
 
-/** Effect of the loss of raw frames, logged with every reason for that loss. */
+/** Logged whenever raw frames become unavailable. */
 const consequence = 'replies to machines that have no address yet are broadcast to the whole network';
 
 /** Starts the service on 0.0.0.0, because broadcasts reach no socket that is bound to a unicast address. Throws the `FarmError`s of `openUdp`. */
 export async function startDhcpServer(options: DhcpServerOptions): Promise<DhcpService> {
   const { interface: name, port = 67, bootServerPort = 4011, log } = options;
-  const open = (number: number) => openUdp({ address: ipv4Any, port: number, broadcast: true, receiveBuffer, interface: name });
+  const open = (number: number) => openUdp({ address: ipv4Any, port: number, broadcast: true, receiveBuffer: receiveBufferBytes, interface: name });
   const requests = await open(port);
   let bootServer: Socket;
   try {
@@ -84,30 +83,30 @@ export async function startDhcpServer(options: DhcpServerOptions): Promise<DhcpS
 }
 
 /** Opens the interface for raw frames to machines without an address. A failure is logged once and tried again; replies are broadcast meanwhile. */
-function openUnicast(name: string, log: Log): FrameDoor {
-  let trouble: string | undefined;
-  return openFrames({
+function openUnicast(name: string, log: Log): FrameSocket {
+  let lastErrorCode: string | undefined;
+  return openFrameSocket({
     interface: name,
     etherType: 0,
     filter: [[0x06, 0, 0, 0]],
     groups: [],
     onFrame: () => {},
     onOpen: () => {
-      if (trouble !== undefined) log('info', 'dhcp.unicast-ready', { interface: name });
-      trouble = undefined;
+      if (lastErrorCode !== undefined) log('info', 'dhcp.unicast-ready', { interface: name });
+      lastErrorCode = undefined;
     },
     onLost: (error, retryMilliseconds) => {
-      if (trouble !== error.code)
-        log('warn', 'dhcp.unicast-lost', { interface: name, reason: sentence(error), hint: error.hint, retryMilliseconds, consequence });
-      trouble = error.code;
+      if (lastErrorCode !== error.code)
+        log('warn', 'dhcp.unicast-lost', { interface: name, reason: errorMessage(error), hint: error.hint, retryMilliseconds, consequence });
+      lastErrorCode = error.code;
     },
   });
 }
 
-interface Doors {
+interface DhcpSockets {
   readonly requests: Socket;
   readonly bootServer: Socket;
-  readonly frames: FrameDoor | undefined;
+  readonly frames: FrameSocket | undefined;
 }
 
 /** Address that a request came from, and the socket that received the request. */
@@ -117,38 +116,38 @@ interface Source extends UdpAddress {
 }
 
 interface Outgoing {
-  readonly reply: Extract<DhcpAnswer, { readonly kind: 'reply' }>;
+  readonly reply: Extract<DhcpDecision, { readonly kind: 'reply' }>;
   readonly bytes: Buffer;
   readonly source: Source;
 }
 
 class DhcpServer {
   private readonly options: DhcpServerOptions;
-  private readonly doors: Doors;
-  /** Names of this machine, by which a BOOTP client may call its server. */
+  private readonly sockets: DhcpSockets;
+  /** Host names accepted in the BOOTP `sname` field. */
   private readonly names: readonly string[];
   private readonly serverPort: number;
   private readonly log: ExchangeLog;
-  private readonly intake = new Intake<Source>();
-  private readonly unheard = new UnheardReplies();
+  private readonly queue = new RequestQueue<Source>();
+  private readonly broadcastFallback = new BroadcastFallback();
   private readonly unsaved: UnsavedReplies<Outgoing>;
   private isWorking = false;
   private isClosed = false;
 
-  constructor(options: DhcpServerOptions, doors: Doors) {
+  constructor(options: DhcpServerOptions, sockets: DhcpSockets) {
     this.options = options;
-    this.doors = doors;
+    this.sockets = sockets;
     const machine = hostname().toLowerCase();
     this.names = [machine, machine.split('.')[0] ?? machine];
-    this.serverPort = doors.requests.address().port;
+    this.serverPort = sockets.requests.address().port;
     this.log = new ExchangeLog(options.log, options.clock);
     this.unsaved = new UnsavedReplies<Outgoing>({
       stable: () => options.leases.stable(),
       release: (outgoing) => this.guarded(outgoing.source, () => this.send(outgoing)),
-      lost: (replies, error) => this.unkept(replies, error),
+      lost: (replies, error) => this.dropUnsaved(replies, error),
     });
-    this.listen(doors.requests, true);
-    this.listen(doors.bootServer, false);
+    this.listen(sockets.requests, true);
+    this.listen(sockets.bootServer, false);
   }
 
   get counters(): ReadonlyMap<string, number> {
@@ -159,7 +158,7 @@ class DhcpServer {
     this.isClosed = true;
     this.log.close();
     await this.unsaved.settled();
-    const { requests, bootServer, frames } = this.doors;
+    const { requests, bootServer, frames } = this.sockets;
     await Promise.all([requests, bootServer].map((socket) => new Promise<void>((resolve) => socket.close(() => resolve()))));
     await frames?.close();
   }
@@ -168,60 +167,60 @@ class DhcpServer {
     socket.on('message', (datagram, peer) => {
       this.log.count('received');
       if (peer.port === 0) return this.log.count('garbage'); // no reply can be sent to port 0
-      const admission = this.intake.admit(datagram, { address: parseIpv4(peer.address) ?? ipv4Any, port: peer.port, socket, port67 }, performance.now());
+      const admission = this.queue.admit(datagram, { address: parseIpv4(peer.address) ?? ipv4Any, port: peer.port, socket, port67 }, performance.now());
       if (admission === 'waiting') this.work();
       else if (admission === 'repeated') this.log.count('repeated');
       else this.overload();
     });
-    socket.on('error', (error) => this.fault(error));
+    socket.on('error', (error) => this.logError(error));
   }
 
-  /** Answers requests in turns of a few, between which the event loop reads the sockets. */
+  /** Processes requests in small batches, yielding to the event loop in between. */
   private work(): void {
     if (this.isWorking) return;
     this.isWorking = true;
     setImmediate(() => {
       this.isWorking = false;
       if (this.isClosed) return;
-      for (let turn = 0; turn < answersInTurn; turn++) {
-        const arrived = this.intake.next();
-        if (arrived === undefined) break;
-        this.guarded(arrived.from, () => this.take(arrived));
+      for (let turn = 0; turn < requestsPerBatch; turn++) {
+        const queued = this.queue.next();
+        if (queued === undefined) break;
+        this.guarded(queued.from, () => this.processRequest(queued));
       }
       this.unsaved.flush();
-      if (this.intake.size > 0) this.work();
+      if (this.queue.size > 0) this.work();
     });
   }
 
-  /** Logs an error of `work` and goes on: a question that fails, or a name that no reply can hold, concerns one machine, and the others have to boot. */
+  /** Logs and swallows errors, so that one machine's failure does not stop others from booting. */
   private guarded(from: UdpAddress, work: () => void): void {
     try {
       work();
     } catch (error) {
-      this.fault(error, from);
+      this.logError(error, from);
     }
   }
 
-  private take(arrived: Arrived<Source>): void {
-    const request = this.read(arrived);
-    if (request !== undefined) this.handle(request, arrived.from);
+  private processRequest(queued: QueuedRequest<Source>): void {
+    const request = this.read(queued);
+    if (request !== undefined) this.handle(request, queued.from);
   }
 
-  /** Returns undefined for a datagram that is no DHCP or BOOTP message. */
-  private read({ datagram, from }: Arrived<Source>): DhcpPacket | undefined {
+  /** Returns undefined for a malformed datagram. */
+  private read({ datagram, from }: QueuedRequest<Source>): DhcpPacket | undefined {
     try {
       return decodePacket(datagram);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       this.log.count('garbage');
-      this.log.logBounded('warn', 'dhcp.garbage', { from: `${from.address}:${from.port}`, bytes: datagram.length, code: error.code, detail: error.message });
+      this.log.logRateLimited('warn', 'dhcp.garbage', { from: `${from.address}:${from.port}`, bytes: datagram.length, code: error.code, detail: error.message });
       return undefined;
     }
   }
 
   private handle(request: DhcpPacket, source: Source): void {
-    const { address, questions, leases, clock } = this.options;
-    const context: DhcpContext = { server: address, names: this.names, questions, leases, now: clock.now(), port: source.port67 ? 67 : 4011 };
+    const { address, callbacks, leases, clock } = this.options;
+    const context: DhcpContext = { server: address, names: this.names, callbacks, leases, now: clock.now(), port: source.port67 ? 67 : 4011 };
     const reply = answerDhcp(request, context);
     if (reply.kind === 'silence') {
       this.report(reply.exchange, source, undefined);
@@ -236,13 +235,13 @@ class DhcpServer {
   private send({ reply, bytes, source }: Outgoing): void {
     const { packet, exchange } = reply;
     const { address, clientPort = 68, clock } = this.options;
-    const route = this.unheard.route(reply.route, packet.chaddr.toString('latin1'), exchange.asked, clock.now());
-    const { requests, frames } = this.doors;
+    const route = this.broadcastFallback.route(reply.route, packet.chaddr.toString('latin1'), exchange.asked, clock.now());
+    const { requests, frames } = this.sockets;
     const sendDatagram = (datagram: Buffer, to: UdpAddress): void =>
       (route.kind === 'source' ? source.socket : requests).send(datagram, to.port, to.address, (error) => {
         if (error !== null) this.sendFailed(to, exchange, error);
       });
-    const taken = deliver(bytes, packet, route, source, { server: address, serverPort: this.serverPort, clientPort, frames, sendDatagram });
+    const taken = deliverReply(bytes, packet, route, source, { server: address, serverPort: this.serverPort, clientPort, frames, sendDatagram });
     this.report(exchange, source, taken);
   }
 
@@ -253,22 +252,22 @@ class DhcpServer {
 
   private sendFailed(to: UdpAddress, exchange: DhcpExchange, error: Error): void {
     this.log.count('send-failed');
-    this.log.logBounded('warn', 'dhcp.send-failed', { to: `${to.address}:${to.port}`, mac: exchange.mac, reason: systemCode(error) ?? sentence(error) });
+    this.log.logRateLimited('warn', 'dhcp.send-failed', { to: `${to.address}:${to.port}`, mac: exchange.mac, reason: systemCode(error) ?? errorMessage(error) });
   }
 
   /** Drops replies whose leases could not be written to the disk. */
-  private unkept(replies: readonly Outgoing[], error: unknown): void {
+  private dropUnsaved(replies: readonly Outgoing[], error: unknown): void {
     this.log.count('unkept', replies.length);
     const hint = error instanceof FarmError ? error.hint : undefined;
-    this.log.logBounded('error', 'dhcp.unkept', { replies: replies.length, reason: sentence(error), hint });
+    this.log.logRateLimited('error', 'dhcp.unkept', { replies: replies.length, reason: errorMessage(error), hint });
   }
 
-  private fault(error: unknown, from?: UdpAddress): void {
+  private logError(error: unknown, from?: UdpAddress): void {
     this.log.count('fault');
-    this.log.logBounded('error', 'dhcp.fault', { from: from === undefined ? undefined : `${from.address}:${from.port}`, detail: sentence(error) });
+    this.log.logRateLimited('error', 'dhcp.fault', { from: from === undefined ? undefined : `${from.address}:${from.port}`, detail: errorMessage(error) });
   }
 
   private overload(): void {
-    this.log.overload(() => this.intake.size);
+    this.log.overload(() => this.queue.size);
   }
 }

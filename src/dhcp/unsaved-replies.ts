@@ -1,11 +1,10 @@
-// Keeps replies that promise a lease until the lease is on the disk; one sync serves many (group commit).
-// The replies to one client keep their order.
+// Holds replies until their leases are on disk (group commit), preserving per-client order.
 
-/** Number of replies that may wait, 1.5 kB each at most. Beyond that a reply is dropped, and its client asks again. */
-export const mostUnsaved = 4_096;
+/** Up to 1.5 kB each. Further replies are dropped, and their clients retry. */
+export const maxUnsavedReplies = 4_096;
 
 export interface UnsavedRepliesOptions<Reply> {
-  /** Settles when all leases that were promised before the call are on the disk. */
+  /** Resolves once all leases granted before the call are on disk. */
   readonly stable: () => Promise<void>;
   readonly release: (reply: Reply) => void;
   /** Called with replies whose leases could not be written; they are not sent. */
@@ -24,21 +23,21 @@ export class UnsavedReplies<Reply> {
     this.options = options;
   }
 
-  /** Returns true if a reply to this client waits, which the next one must not overtake. */
+  /** Whether this client has a pending reply, which later ones must not overtake. */
   has(client: string): boolean {
     return this.clients.has(client);
   }
 
-  /** Adds a reply. Returns false if too many wait. */
+  /** Returns false if the queue is full. */
   add(client: string, reply: Reply): boolean {
-    if (this.size >= mostUnsaved) return false;
+    if (this.size >= maxUnsavedReplies) return false;
     this.batch.push({ client, reply });
     this.clients.set(client, (this.clients.get(client) ?? 0) + 1);
     this.size++;
     return true;
   }
 
-  /** Starts the sync for the replies that were added. To be called at the end of each turn of work; replies that come during a sync share the next. */
+  /** Starts a sync; call after each batch. Replies added during a sync share the next one. */
   flush(): void {
     const { batch } = this;
     if (batch.length === 0 || this.syncing !== undefined) return;
@@ -72,7 +71,7 @@ export class UnsavedReplies<Reply> {
     this.size--;
   }
 
-  /** Settles when no reply waits any more. */
+  /** Resolves when no replies are pending. */
   async settled(): Promise<void> {
     this.flush();
     while (this.syncing !== undefined) await this.syncing;

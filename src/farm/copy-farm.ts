@@ -1,15 +1,12 @@
-// Copies a farm's directory while its server stands still or is off, so that nodes which run from it can go on with a server of the copy.
+// Copies a farm whose server is paused or stopped, so that running nodes can continue with the copy.
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { run } from '../base/processes.ts';
-import { numberCopy } from '../tree/disk/copied-numbers.ts';
+import { remapIdsToCopy } from '../tree/disk/remap-ids.ts';
 import { configFile, imagesDirectory, labDirectory, sharedDirectory, sharedStateDirectory, stateDirectory } from './config/directory.ts';
 import { storedImages } from './images/stored-images.ts';
 
-/**
- * Makes `to` with the farm's images. They take no space: their files are hard links, because no version ever changes. Throws `program.failed`, also if `to` is in
- * another file system.
- */
+/** Hard-links the immutable images into `to`. Throws `program.failed`, e.g. across file systems. */
 export async function linkImages(farm: string, to: string): Promise<void> {
   for (const { name, directory, versions } of storedImages(farm)) {
     const target = join(imagesDirectory(to), name);
@@ -27,7 +24,7 @@ export async function copyFarm(farm: string, to: string, isOther: (directory: st
     .map((name) => join(farm, name))
     .filter((path) => !apart.includes(path) && !to.startsWith(`${path}/`) && !existsSync(join(path, configFile)) && !isOther(path));
   await run('cp', ['--archive', '--reflink=auto', '--', ...paths, to]);
-  for (const path of sharedPaths(to)) await numberCopy(sharedStateDirectory(to, path), sharedDirectory(farm, path), sharedDirectory(to, path));
+  for (const path of sharedPaths(to)) await remapIdsToCopy(sharedStateDirectory(to, path), sharedDirectory(farm, path), sharedDirectory(to, path));
 }
 
 /** Returns the shared paths whose objects have numbers. */

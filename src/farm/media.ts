@@ -4,7 +4,7 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFile
 import { basename, dirname, join, resolve } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
-import { mediaFiles, mediaMenu, mediaScript, wholeMediumTexts } from '../boot/media.ts';
+import { mediaFiles, mediaMenu, mediaScript, fullImageMediumMenus } from '../boot/media.ts';
 import { unpackInitramfs } from '../image/boot/initramfs.ts';
 import { imagesDirectory } from './config/directory.ts';
 import type { Farm, Network, Profile } from './config/farm.ts';
@@ -34,16 +34,13 @@ const parts: Readonly<Record<MediaKind, readonly (keyof typeof installed)[]>> = 
 /** The contents of files by their paths on a medium: a text, or a file of the server. */
 type MediumFiles = Readonly<Record<string, string | { readonly from: string }>>;
 
-/** The files of a CD or stick: those of the disc, which a BIOS starts from, and those of the file system that UEFI starts from. */
+/** Files of a CD or USB stick: `disc` for BIOS boot, `uefi` for the EFI file system. */
 interface Disc {
   readonly disc: MediumFiles;
   readonly uefi: MediumFiles;
 }
 
-/**
- * Writes the image of a medium to `path`, with the server's address in `network` on it; with `whole`, the image of that profile in place of iPXE.
- * Throws `media.programs` if packages are missing, and `media.loader` or `media.image` if the farm has no image that will do.
- */
+/** Writes a boot medium for the server on `network` to `path`. `whole` embeds that profile's image instead of iPXE. Throws `media.programs` for missing packages, `media.loader` or `media.image` without a suitable image. */
 export async function makeMedium(kind: MediaKind, farm: Farm, network: Network, path: string, whole?: Profile): Promise<void> {
   if (kind === 'floppy' && whole !== undefined) throw new FarmError('usage', 'a floppy has no room for an image', 'farm media iso --all, or usb');
   const missing = parts[kind].filter((part) => !existsSync(installed[part][0])).map((part) => installed[part][1]);
@@ -70,7 +67,7 @@ async function makeFloppy(work: string, script: string): Promise<string> {
   return image;
 }
 
-/** Makes an image that starts by BIOS and UEFI, as a disc and as a disk. */
+/** Builds a hybrid CD/disk image for BIOS and UEFI. */
 async function makeDisc(work: string, files: Disc): Promise<string> {
   const tree = join(work, 'tree');
   writeFiles(tree, { ...files.disc, 'isolinux/isolinux.bin': { from: installed.isolinux[0] }, 'isolinux/ldlinux.c32': { from: installed.ldlinux[0] } });
@@ -101,7 +98,7 @@ async function makeDisc(work: string, files: Disc): Promise<string> {
   return image;
 }
 
-/** Writes files below a directory, and returns the number of their bytes. */
+/** Writes files below a directory and returns their total size. */
 function writeFiles(directory: string, files: MediumFiles): number {
   let bytes = 0;
   for (const [name, content] of Object.entries(files)) {
@@ -132,7 +129,7 @@ async function wholeDisc({ directory, httpPort }: Farm, { server }: Network, { i
   const initramfs = await unpackInitramfs(part('initramfs').from);
   if (!['ram:medium', '/isofs.ko'].every((text) => initramfs.includes(text)))
     throw new FarmError('media.image', `image ${version} cannot read a CD or stick`, `with disk among the modules of its recipe: farm image build ${image}`);
-  const { rootName, syslinux, grub } = wholeMediumTexts({ server, httpPort, kernelArgs, consoleLogin, version, root });
+  const { rootName, syslinux, grub } = fullImageMediumMenus({ server, httpPort, kernelArgs, consoleLogin, version, root });
   // GRUB looks for its menu on the disc if that is a CD, and beside itself on a stick.
   return {
     disc: { kernel: part('kernel'), initrd: part('initramfs'), [rootName]: part(root.file), [mediaFiles.menu]: syslinux, 'grub/grub.cfg': grub },

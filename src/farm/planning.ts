@@ -1,10 +1,10 @@
-// Makes the boot plan of a node from farm.yaml, image and ordered action, and answers the DHCP server's questions.
+// Builds a node's boot plan from farm.yaml, image and boot action, and provides the DHCP server's callbacks.
 import type { BootAction, BootPlan } from '../boot/plan.ts';
 import { nextBoot } from '../boot/plan.ts';
-import type { DhcpQuestions } from '../dhcp/questions.ts';
-import { Cards } from './config/cards.ts';
+import type { DhcpCallbacks } from '../dhcp/callbacks.ts';
+import { BootNics } from './config/boot-nics.ts';
 import type { Farm, Node } from './config/farm.ts';
-import { type CardInUse, place, type Register } from './config/places.ts';
+import { type NicInUse, placeClient, type Register } from './config/places.ts';
 import type { Registry } from './config/registry.ts';
 import type { Images, PackedRoot } from './images/images.ts';
 
@@ -13,17 +13,17 @@ export interface BootSources {
   readonly images: Pick<Images, 'current'>;
   /** Arguments that are added to the kernel command line of all nodes. */
   readonly kernelArgs: readonly string[];
-  /** Returns the boot action that was ordered for the node; undefined if its profile decides. */
+  /** Returns undefined if the node's profile decides. */
   readonly ordered?: (node: Node) => BootAction | undefined;
   /** Returns the number of boots in a row in which the node fetched a loader and then no menu. */
   readonly failedBoots?: (node: Node) => number;
-  /** Returns the card that the node boots with, if it has several. */
-  readonly cardInUse?: CardInUse;
+  /** Returns the boot NIC of a multi-NIC node. */
+  readonly nicInUse?: NicInUse;
   /** Returns the file that holds the image's whole root; undefined if the image has none. */
   readonly packedRoot?: (image: BootPlan['image']) => PackedRoot | undefined;
 }
 
-/** Returns undefined if the node's image was never built, or if the profile wants the root in memory and the image has no file for that. */
+/** Returns undefined if the image is not built, or lacks the packed root that a RAM root needs. */
 export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan | undefined {
   const { profile, network } = node;
   const [name, version] = sources.images.current(profile.image)?.split('/') ?? [];
@@ -33,7 +33,7 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
   if (root === undefined) return undefined;
   return {
     node: node.name,
-    ...(node.mac === undefined ? {} : { mac: sources.cardInUse?.(node) ?? node.mac }),
+    ...(node.mac === undefined ? {} : { mac: sources.nicInUse?.(node) ?? node.mac }),
     uuid: node.uuid,
     address: node.address,
     server: network.server,
@@ -48,8 +48,7 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
   };
 }
 
-/** Returns the reason why a node has no boot plan. */
-function withoutPlan({ profile: { name, image, root } }: Node): string {
+function noPlanReason({ profile: { name, image, root } }: Node): string {
   return root === 'nfs' ? `its image ${image} is not built` : `its image ${image} is not built, or has no root in one file, which profile ${name} wants`;
 }
 
@@ -59,25 +58,25 @@ function rootOf(kind: 'nfs' | 'ram', image: BootPlan['image'], { packedRoot }: B
   return packed === undefined ? undefined : { kind, ...packed };
 }
 
-/** The farm as it is now: the questions look at it anew each time. */
+/** The current farm, reread on every callback. */
 interface ServedFarm {
   readonly published: Registry & { readonly farm: Farm };
 }
 
-export function dhcpQuestions(
+export function createDhcpCallbacks(
   live: ServedFarm,
   plan: (node: Node) => BootPlan | undefined,
   register: Register,
-  cardInUse: CardInUse = () => undefined,
-): DhcpQuestions {
-  const cards = new Cards();
+  nicInUse: NicInUse = () => undefined,
+): DhcpCallbacks {
+  const bootNics = new BootNics();
   return {
-    place: (asker) => place(asker, { farm: live.published.farm, registry: live.published, cards, register, cardInUse }),
+    place: (requester) => placeClient(requester, { farm: live.published.farm, registry: live.published, cards: bootNics, register, nicInUse }),
     bootFile: (client, host) => {
       const node = host.name === undefined ? undefined : live.published.byName.get(host.name);
       if (node === undefined) return { kind: 'nothing', reason: 'it is no node of the farm' };
       const boot = plan(node);
-      return boot === undefined ? { kind: 'nothing', reason: withoutPlan(node) } : nextBoot(client, boot);
+      return boot === undefined ? { kind: 'nothing', reason: noPlanReason(node) } : nextBoot(client, boot);
     },
     mode: (link) => live.published.networkOf(link)?.dhcp ?? 'off',
     isServer: (address) => live.published.farm.networks.some(({ server }) => server === address),

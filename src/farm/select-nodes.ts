@@ -1,12 +1,12 @@
-// Finds the nodes that people name on a command line: n[01-20,33], @tag, %profile, n*. After ClusterShell's nodeset(1).
-import { nearest } from '../base/complaints.ts';
+// Resolves node sets (n[01-20,33], @tag, %profile, n*), modelled on ClusterShell's nodeset(1).
+import { didYouMean } from '../base/validation-errors.ts';
 import { FarmError } from '../base/errors.ts';
 import { globMatches } from '../tree/tags/glob.ts';
-import { everyNode } from './config/doubts.ts';
+import { everyNode } from './config/warnings.ts';
 import type { Farm, Node } from './config/farm.ts';
 import { expandNames, foldNames } from './config/host-range.ts';
 
-/** Operators between sets. They apply from left to right, and none goes first: `a,b!c` is (a and b) without c. */
+/** Evaluated left to right with equal precedence: `a,b!c` is (a plus b) minus c. */
 type Operator = ',' | '!' | '&' | '^';
 
 interface Term {
@@ -14,15 +14,11 @@ interface Term {
   readonly text: string;
 }
 
-/** The farm that a set is looked up in. */
 export type NodeSetFarm = Pick<Farm, 'nodes' | 'profiles'>;
 
 const hint = 'write names (n1), ranges (n[01-20,33]), patterns (n*), @tag, %profile or all; join them by , (and) ! (without) & (in both) ^ (in one)';
 
-/**
- * Returns the nodes of `sets` without those of `without`, in the order of farm.yaml. Throws `nodes.syntax`, and `nodes.missing` for a name, tag or profile
- * that the farm does not have: a typing error must not leave out nodes that were meant.
- */
+/** Returns `sets` minus `without`, in farm.yaml order. Throws `nodes.syntax`, or `nodes.missing` for an unknown name, tag or profile, so that typos cannot skip nodes. */
 export function selectNodes(farm: NodeSetFarm, sets: readonly string[], without: readonly string[] = []): readonly Node[] {
   const chosen = new Set(sets.flatMap((set) => [...membersOf(farm, set)]));
   for (const set of without) for (const node of membersOf(farm, set)) chosen.delete(node);
@@ -51,7 +47,7 @@ function combined(members: Set<Node>, operator: Operator, others: ReadonlySet<No
   }
 }
 
-/** Splits a set at the operators that stand outside brackets. */
+/** Splits at operators outside brackets. */
 function termsOf(text: string): readonly Term[] {
   const terms: Term[] = [];
   let operator: Operator = ',';
@@ -88,14 +84,14 @@ function nodesOfTerm(farm: NodeSetFarm, term: string): readonly Node[] {
     if (found.length > 0 || profiles.some(({ tags }) => tags.includes(wanted))) return found;
     const known = [...new Set(nodes.flatMap(({ tags }) => tags))];
     throw missing(
-      `no node has the tag ${wanted}${nearest(wanted, known)}`,
+      `no node has the tag ${wanted}${didYouMean(wanted, known)}`,
       known.length === 0 ? 'there are no tags yet: farm node set NODES --tag TAG' : `tags: ${known.join(', ')}`,
     );
   }
   if (term.startsWith('%')) {
     const wanted = term.slice(1);
     const names = profiles.map(({ name }) => name);
-    if (!names.includes(wanted)) throw missing(`there is no profile ${wanted}${nearest(wanted, names)}`, `profiles: ${names.join(', ')}`);
+    if (!names.includes(wanted)) throw missing(`there is no profile ${wanted}${didYouMean(wanted, names)}`, `profiles: ${names.join(', ')}`);
     return nodes.filter(({ profile }) => profile.name === wanted || profile.ancestors.includes(wanted));
   }
   if (/[*?]/.test(term)) {
@@ -113,7 +109,7 @@ function named({ nodes }: NodeSetFarm, term: string): readonly Node[] {
   const lost = wanted.filter((_, index) => found[index] === undefined);
   if (lost.length > 0) {
     const [first = ''] = lost;
-    const guess = lost.length === 1 ? nearest(first, [...byName.keys()]) : '';
+    const guess = lost.length === 1 ? didYouMean(first, [...byName.keys()]) : '';
     throw missing(`this farm has no node ${foldNames(lost)}${guess}`, 'farm node list shows all');
   }
   return found.filter((node) => node !== undefined);

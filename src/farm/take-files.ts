@@ -1,16 +1,16 @@
-// Finds what a node has changed below a path, and what the farm's overlay needs to give the same to others: `farm overlay take`.
+// Implements `farm overlay take`: turns a node's changes below a path into overlay files.
 import { dirname } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import { readTemplateFile } from '../overlay/template-file.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { type Difference, differences } from '../tree/private/difference.ts';
 import { overlayDirectory } from './config/directory.ts';
-import { shown } from './explain/explain-layers.ts';
+import { displayName } from './explain/explain-layers.ts';
 import { explainNode, type NodeRoot, nodeRoot } from './explain/explain-node.ts';
-import { givenFile, type SeenFile, seenFile } from './explain/seen-file.ts';
+import { lookupProvisionedFile, type NodeFile, lookupNodeFile } from './explain/node-file.ts';
 import { Images } from './images/images.ts';
-import { overlayPath, type WhoGets } from './own-overlay.ts';
-import { type OwnerWords, ownerWords } from './published/file-owners.ts';
+import { overlayPath, type OverlayTarget } from './own-overlay.ts';
+import { type NamedOwner, namedOwnerOf } from './published/file-owners.ts';
 import type { Published } from './published/live.ts';
 import { type OverlayTemplate, overlayTemplates } from './published/overlay-templates.ts';
 
@@ -18,51 +18,48 @@ import { type OverlayTemplate, overlayTemplates } from './published/overlay-temp
 export interface Takeable {
   /** Path on the node, without a leading slash. */
   readonly path: string;
-  /** Path in the overlay, with the tag of those who get it. */
+  /** Overlay path, including the target's tag. */
   readonly to: string;
   /** The file as image and overlays have it now; undefined if they have none. */
-  readonly before: SeenFile | undefined;
-  readonly after: SeenFile;
-  readonly owner: OwnerWords;
+  readonly before: NodeFile | undefined;
+  readonly after: NodeFile;
+  readonly owner: NamedOwner;
   /** Earlier file of the overlay that the new one replaces. */
   readonly replaced: string | undefined;
 }
 
 export interface Changes {
   readonly files: readonly Takeable[];
-  /** Changes that an overlay cannot have, in words. */
+  /** Describes changes that an overlay cannot express. */
   readonly others: readonly string[];
 }
 
-/** Larger files belong into an image. */
-const sizeMax = 64 * 1024 ** 2;
+/** Larger files belong in an image. */
+const maxFileBytes = 64 * 1024 ** 2;
 
-/**
- * Returns what `node` has changed at `path` or below it. Throws `overlay.unchanged` if that is nothing, `overlay.written` if a template of the farm would be lost, and
- * `overlay.outranked` if the node would get another version of the file all the same.
- */
-export function changesOf(published: Published, builtinOverlay: string, node: string, path: string, who: WhoGets): Changes {
+/** Returns the node's changes at or below `path`. Throws `overlay.unchanged` if none, `overlay.written` if a template would be lost, and `overlay.outranked` if another version would win. */
+export function changesOf(published: Published, builtinOverlay: string, node: string, path: string, target: OverlayTarget): Changes {
   const { directory } = published.farm;
   const root = nodeRoot(directory, published, node);
   const { layers } = root;
   const top = realPath(directory, published, node, path);
-  const found = differences(layers.written, layers.base, layers.client).filter((one) => shown(one.path) === top || shown(one.path).startsWith(`${top}/`));
+  const found = differences(layers.written, layers.base, layers.client).filter((one) => displayName(one.path) === top || displayName(one.path).startsWith(`${top}/`));
   const templates = overlayTemplates(builtinOverlay, overlayDirectory(directory));
   const others: string[] = [];
   const files = found.flatMap((difference): readonly Takeable[] => {
-    const after = seenFile(layers, difference.path);
-    const obstacle = obstacleOf(difference, after);
-    if (obstacle !== undefined) others.push(`${shown(difference.path)}: ${obstacle}`);
-    if (after === undefined || obstacle !== undefined || after.kind === 'directory') return [];
-    const to = overlayPath(published.farm, shown(difference.path), who);
+    const after = lookupNodeFile(layers, difference.path);
+    const reason = unsupportedReason(difference, after);
+    if (reason !== undefined) others.push(`${displayName(difference.path)}: ${reason}`);
+    if (after === undefined || reason !== undefined || after.kind === 'directory') return [];
+    const to = overlayPath(published.farm, displayName(difference.path), target);
     const template = templates.find((each) => each.path === to);
     refuseClash(published.overlay, to, template);
     const file = {
-      path: shown(difference.path).slice(1),
+      path: displayName(difference.path).slice(1),
       to,
-      before: givenFile(layers, difference.path),
+      before: lookupProvisionedFile(layers, difference.path),
       after,
-      owner: ownerWords(directory, root.version, after),
+      owner: namedOwnerOf(directory, root.version, after),
     };
     return [{ ...file, replaced: replacedBy(to, template) }];
   });
@@ -77,7 +74,7 @@ export function changesOf(published: Published, builtinOverlay: string, node: st
   return { files, others };
 }
 
-/** Returns the path without symlinks in the directories above it, as private trees have it. */
+/** Resolves symlinks in parent directories, as private trees store paths. */
 function realPath(directory: string, published: Published, node: string, path: string): string {
   const plain = `/${path
     .split('/')
@@ -89,12 +86,12 @@ function realPath(directory: string, published: Published, node: string, path: s
 }
 
 /** Returns the reason why a change cannot be taken; undefined for files, symlinks, and directories that come with the files in them. */
-function obstacleOf({ change, kind, what = [] }: Difference, after: SeenFile | undefined): string | undefined {
+function unsupportedReason({ change, kind, what = [] }: Difference, after: NodeFile | undefined): string | undefined {
   if (change === 'deleted') return 'the node removed it; an overlay can only leave out its own files, with {{omit}}';
   if (kind === 'directory')
     return change === 'renamed' || change === 'linked' ? 'a renamed directory' : what.length > 0 ? 'mode or owner of a directory' : undefined;
   if (kind !== 'file' && kind !== 'symlink') return 'neither a file nor a symbolic link';
-  return after !== undefined && after.size > sizeMax ? 'larger than 64 MiB: put it into the image' : undefined;
+  return after !== undefined && after.size > maxFileBytes ? 'larger than 64 MiB: put it into the image' : undefined;
 }
 
 /** Returns the farm's file with this path. Throws if it is a template: its expressions would be lost. */
@@ -113,7 +110,7 @@ function refuseClash(overlay: readonly OverlayFile[], to: string, template: Over
   throw new FarmError('overlay.written', `${origin} makes ${to} already`, 'make the change there: farm overlay edit, with its name in quotes');
 }
 
-/** Tries the overlay with the new files, because a version for this node alone would go before one for all. */
+/** Simulates the new overlay, since a node-specific version would outrank a general one. */
 function refuseOutranked({ farm, overlay }: Published, { node, layers, version }: NodeRoot, files: readonly Takeable[]): void {
   const marks = new Map(files.map(({ to }, index) => [Buffer.from(to).toString('latin1'), `taken ${index}`]));
   const made = [...marks].map(
@@ -122,7 +119,7 @@ function refuseOutranked({ farm, overlay }: Published, { node, layers, version }
   const base = new Images(farm.directory, [...overlay.filter(({ path }) => !marks.has(path)), ...made]).base(version);
   if (base === undefined) return;
   for (const { path, to } of files) {
-    const winner = givenFile({ ...layers, base }, Buffer.from(path).toString('latin1'));
+    const winner = lookupProvisionedFile({ ...layers, base }, Buffer.from(path).toString('latin1'));
     // Files for others need not be seen by this node.
     const isForNode = to === path || to.includes(`$$HOST=${node.name}$$`);
     if (isForNode && winner?.origin !== marks.get(Buffer.from(to).toString('latin1'))) {

@@ -1,13 +1,13 @@
-// Names the startup snapshot of the node agent, a file in an image's version that is not one of its contents: two snapshots of one program have other bytes.
+// Names the agent's startup snapshot. It is excluded from the image's contents because snapshots are not reproducible.
 import { createHash } from 'node:crypto';
 
 /** Path of the snapshot in a node's root. */
 export const snapshotPath = 'usr/lib/farm/agent.snapshot';
 
-/** Names of the plain programs in whose place the snapshot runs. */
-export const plainPrograms = ['farm-agent.mjs', 'farm-tools.mjs'] as const;
+/** The scripts that the snapshot replaces. */
+export const agentScripts = ['farm-agent.mjs', 'farm-tools.mjs'] as const;
 
-/** Returns the name of the snapshot for these plain programs, so that nodes never get the snapshot of another version of the agent. */
+/** Includes a hash of the scripts, so nodes never get a snapshot of another agent version. */
 export function snapshotName(programs: readonly Buffer[]): string {
   const hash = createHash('sha256');
   for (const program of programs) hash.update(`${program.length}\n`).update(program);

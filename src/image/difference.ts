@@ -1,5 +1,5 @@
-// Compares two versions of images: packages by their versions, and paths by their manifests, without times.
-import type { ImageManifest } from './built.ts';
+// Compares the packages and files of two image versions, ignoring timestamps.
+import type { ImageManifest } from './manifest.ts';
 import type { ManifestEntry } from './formats/mtree.ts';
 
 /** A package that differs. Without `before` it was added, without `after` removed. */
@@ -39,14 +39,14 @@ export function pathChanges(a: readonly ManifestEntry[], b: readonly ManifestEnt
   const changed = b.flatMap((entry): readonly PathChange[] => {
     const old = before.get(entry.path);
     if (old === undefined) return [{ path: entry.path, change: 'added', what: [] }];
-    const what = differs(old, entry);
+    const what = changedAttributes(old, entry);
     return what.length === 0 ? [] : [{ path: entry.path, change: 'changed', what }];
   });
   const removed = a.filter(({ path }) => !after.has(path)).map(({ path }): PathChange => ({ path, change: 'removed', what: [] }));
   return [...changed, ...removed];
 }
 
-function differs(a: ManifestEntry, b: ManifestEntry): readonly string[] {
+function changedAttributes(a: ManifestEntry, b: ManifestEntry): readonly string[] {
   if (a.kind !== b.kind) return ['kind'];
   return [
     ...(a.size !== b.size || a.sha256 !== b.sha256 ? (a.kind === 'file' ? ['content'] : []) : []),

@@ -1,5 +1,4 @@
-// The language, keyboard and time zone of an image: reads those of the server, and makes the files that set them.
-// Debian keeps them in /etc/default/locale, /etc/default/keyboard (keyboard(5)) and /etc/localtime (localtime(5)).
+// Resolves an image's language, keyboard and time zone, and generates /etc/default/locale, /etc/default/keyboard (keyboard(5)) and /etc/localtime (localtime(5)).
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../base/errors.ts';
@@ -15,12 +14,12 @@ export interface LocaleKeys {
 export interface Locale {
   /** Name of a locale without its character set, such as `de_DE`; undefined for C, which is English. */
   readonly language: string | undefined;
-  /** Layout of XKB with its variant, if it has one: `de`, `ch(fr)`; several have commas between them. */
+  /** Comma-separated XKB layouts with optional variants: `de`, `ch(fr)`. */
   readonly keyboard: string | undefined;
   readonly timezone: string | undefined;
 }
 
-export const localeForms = {
+export const localePatterns = {
   language: /^(C|[a-z]{2,3}_[A-Z]{2}(@[a-z]+)?)$/,
   keyboard: /^[a-z]+(\([\w-]+\))?(,[a-z]+(\([\w-]+\))?)*$/,
   timezone: /^[A-Z][\w+-]*(\/[\w+-]+)*$/,
@@ -30,28 +29,28 @@ export const localeForms = {
 export function resolveLocale(keys: LocaleKeys, top = '/'): Locale {
   const value = (key: keyof LocaleKeys, ofServer: (top: string) => string | undefined): string | undefined => {
     const found = keys[key] === 'server' ? ofServer(top) : keys[key];
-    if (found === undefined || localeForms[key].test(found)) return found;
-    throw new FarmError('recipe.invalid', `the ${key} of this server, ${JSON.stringify(found)}, is none that an image can have`, `set ${key}: in a recipe`);
+    if (found === undefined || localePatterns[key].test(found)) return found;
+    throw new FarmError('recipe.invalid', `the ${key} of this server, ${JSON.stringify(found)}, is not valid for an image`, `set ${key}: in a recipe`);
   };
   const language = value('language', serverLanguage);
   return { language: language === 'C' ? undefined : language, keyboard: value('keyboard', serverKeyboard), timezone: value('timezone', serverTimezone) };
 }
 
-/** Returns a variable's value in the first of these files of shell assignments that has one. */
-function assigned(top: string, files: readonly string[], name: string): string | undefined {
+/** The first file that sets the variable wins. */
+function readShellVariable(top: string, files: readonly string[], name: string): string | undefined {
   const texts = files.map((file) => join(top, file)).flatMap((path) => (existsSync(path) ? [readFileSync(path, 'utf8')] : []));
   return texts.map((text) => new RegExp(`^${name}=["']?([^"'\\s]+)`, 'm').exec(text)?.[1]).find((found) => found !== undefined);
 }
 
 function serverLanguage(top: string): string | undefined {
   // Images are always UTF-8, which has the euro sign.
-  return assigned(top, ['etc/default/locale', 'etc/locale.conf'], 'LANG')
+  return readShellVariable(top, ['etc/default/locale', 'etc/locale.conf'], 'LANG')
     ?.replace(/\.[^@]*|@euro$/g, '')
     .replace(/^POSIX$/, 'C');
 }
 
 function serverKeyboard(top: string): string | undefined {
-  const list = (name: string) => assigned(top, ['etc/default/keyboard', 'etc/vconsole.conf'], name)?.split(',');
+  const list = (name: string) => readShellVariable(top, ['etc/default/keyboard', 'etc/vconsole.conf'], name)?.split(',');
   const variants = list('XKBVARIANT') ?? [];
   return list('XKBLAYOUT')
     ?.map((layout, index) => ((variants[index] ?? '') === '' ? layout : `${layout}(${variants[index]})`))
@@ -68,7 +67,7 @@ export function localeName(language: string): string {
   return language.replace(/(@.*)?$/, '.UTF-8$1');
 }
 
-/** Returns the names under which programs keep their translations, the most exact first: `pt_BR`, `pt`. */
+/** Returns translation directory names, most specific first: `pt_BR`, `pt`. */
 export function languageNames(language: string): readonly string[] {
   return [...new Set([language, language.replace(/_[A-Z]+/, ''), language.replace(/@.*/, ''), language.replace(/_.*/, '')])];
 }

@@ -1,4 +1,4 @@
-// Chooses the mirror of packages: the recipe's, else that of this server's apt (sources.list(5)), else the official one.
+// Selects the package mirror: the recipe's, else the host's (sources.list(5)), else the official one.
 
 interface Archive {
   readonly mirror: string;
@@ -8,12 +8,11 @@ interface Archive {
   readonly directory: RegExp;
   /** Kernel package for a recipe that names none. */
   readonly kernel: string;
-  /** File with the distribution's keys, for a server of another distribution, and the package that has this file. */
+  /** Archive keyring and its package, needed when the host runs another distribution. */
   readonly keyring: string;
   readonly keyringPackage: string;
 }
 
-/** Distributions of which a recipe may make an image. */
 export const distributions = {
   debian: {
     mirror: 'http://deb.debian.org/debian',
@@ -38,32 +37,26 @@ export const distributions = {
 
 export type Distribution = keyof typeof distributions;
 
-/** Suites that are never released: fixes come into the suite itself. */
+/** Rolling suites, which have no separate updates or security archive. */
 const unreleased: ReadonlySet<string> = new Set(['sid', 'unstable']);
 
-/**
- * Returns the apt source lines of an image: release, updates, security fixes. `further` are components besides those that every image needs. `security` is
- * the address of the fixes, or `none`; undefined for the distribution's own.
- */
+/** Returns apt sources for the release, updates and security fixes. `security` is a URL, `none`, or undefined for the default. */
 export function sourceLines(
   distribution: Distribution,
   suite: string,
   mirror: string,
-  further: readonly string[],
+  extraComponents: readonly string[],
   security: string | undefined,
 ): readonly string[] {
   const { security: own, components: needed } = distributions[distribution];
-  const components = [...new Set([...needed.split(' '), ...further])].join(' ');
+  const components = [...new Set([...needed.split(' '), ...extraComponents])].join(' ');
   const release = `deb ${mirror} ${suite} ${components}`;
   if (unreleased.has(suite)) return [release];
   const fixes = security === 'none' ? [] : [`deb ${security ?? own} ${suite}-security ${components}`];
   return [release, `deb ${mirror} ${suite}-updates ${components}`, ...fixes];
 }
 
-/**
- * Returns the mirror of the distribution that a server's apt sources name (the contents of sources.list and of each file in sources.list.d), or the
- * distribution's own. Only complete mirrors count: the path ends in `/debian`, and it is neither a snapshot of a day nor a mirror of another distribution.
- */
+/** Finds a full mirror of the distribution (e.g. ending in `/debian`, not a snapshot) in the contents of the host's apt sources. Falls back to the official one. */
 export function hostMirror(distribution: Distribution, sources: readonly string[]): string {
   const { directory, security, mirror: own } = distributions[distribution];
   for (const text of sources) {

@@ -1,4 +1,4 @@
-// The type of the function to which the makers of an image report their progress.
+// Progress callback for image builds.
 
-/** Called at the beginning of each step and while it goes on; `fraction` is the part of the step that is done, 0 to 1, where it is known. */
+/** Called when a step starts and as it advances. `fraction` is 0 to 1, if known. */
 export type OnProgress = (step: string, detail?: string, fraction?: number) => void;

@@ -1,47 +1,42 @@
-// Makes a new version of an image appear as a whole or not at all.
-// The version is built in a directory beside the others, synced and renamed, and then the link `current` is replaced by a rename.
+// Publishes an image version atomically: builds in a sibling directory, syncs and renames it, then swaps the `current` link.
 import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, realpathSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { FarmError, systemCode } from '../base/errors.ts';
-import { syncDirectory } from '../base/journal.ts';
+import { syncDirectory } from '../base/journal/journal.ts';
 import { makeOwnedDirectory } from '../base/owner.ts';
-import { processStart } from '../base/process-start.ts';
+import { processStartTime } from '../base/process-start.ts';
 import { run } from '../base/processes.ts';
 import { isSnapshotName } from './agent-snapshot.ts';
-import { readManifest } from './built.ts';
-import { inOtherWords } from './failure.ts';
+import { readManifest } from './manifest.ts';
+import { translateImageError } from './failure.ts';
 import { verifyVersion } from './verify.ts';
 
 const prefix = '.build-';
 
-/**
- * Makes `<imageDirectory>/.build-PID-START`, after removing the leftovers of interrupted builds. This directory is the image's lock as well: throws
- * `FarmError` `image.busy` while another process has one, and `image.owner`, `image.read-only` and `image.full`. The process is named by number and start
- * time, so that a leftover is known for one after a reboot too.
- */
+/** Removes stale builds and creates `<imageDirectory>/.build-PID-START`, which also locks the image. The start time identifies stale locks even after a reboot. Throws `FarmError` `image.busy`, `image.owner`, `image.read-only` or `image.full`. */
 export function openBuildDirectory(imageDirectory: string): string {
   try {
     return claimBuildDirectory(imageDirectory);
   } catch (error) {
-    throw inOtherWords(error, imageDirectory);
+    throw translateImageError(error, imageDirectory);
   }
 }
 
 function claimBuildDirectory(imageDirectory: string): string {
   makeOwnedDirectory(imageDirectory, 0o755);
-  const { builder, abandoned } = unfinished(imageDirectory);
+  const { builder, abandoned } = findUnfinishedBuilds(imageDirectory);
   if (builder !== undefined) {
     const { pid, name } = builder;
     throw new FarmError('image.busy', `process ${pid} is building or changing this image (${join(imageDirectory, name)})`, 'wait until it has ended');
   }
   for (const name of abandoned) removeTree(join(imageDirectory, name));
-  const directory = join(imageDirectory, `${prefix}${process.pid}-${processStart(process.pid)}`);
+  const directory = join(imageDirectory, `${prefix}${process.pid}-${processStartTime(process.pid)}`);
   mkdirSync(directory, { mode: 0o755 });
   return directory;
 }
 
-/** Returns the process that is building in an image's directory, and the names of leftovers of interrupted builds. */
-export function unfinished(imageDirectory: string): {
+/** Returns the running build, if any, and the leftovers of interrupted ones. */
+export function findUnfinishedBuilds(imageDirectory: string): {
   readonly builder: { readonly pid: string; readonly name: string } | undefined;
   readonly abandoned: readonly string[];
 } {
@@ -50,16 +45,13 @@ export function unfinished(imageDirectory: string): {
   for (const name of readdirSync(imageDirectory)) {
     if (!name.startsWith(prefix)) continue;
     const [pid = '', start] = name.slice(prefix.length).split('-');
-    if (start !== undefined && processStart(Number(pid)) === start) builder = { pid, name };
+    if (start !== undefined && processStartTime(Number(pid)) === start) builder = { pid, name };
     else abandoned.push(name);
   }
   return { builder, abandoned };
 }
 
-/**
- * Removes a directory with all its contents. Throws `FarmError` `image.mounted` if something is mounted there: a chroot's /dev may be the server's own. Tries
- * several times, because the mmdebstrap of a killed build may write for another moment.
- */
+/** Removes a directory recursively. Throws `FarmError` `image.mounted` if it contains a mount, which could be the host's /dev. Retries, because a killed mmdebstrap may still be writing. */
 export function removeTree(directory: string): void {
   const prefix = `${escapeMount(realpathSync(join(directory, '..')))}/${escapeMount(basename(directory))}/`;
   const mounts = readFileSync('/proc/self/mounts', 'latin1').split('\n');
@@ -77,17 +69,14 @@ function escapeMount(path: string): string {
     .replace(/[ \t\n\\#]/g, (byte) => `\\${byte.charCodeAt(0).toString(8).padStart(3, '0')}`);
 }
 
-/**
- * Moves a finished build to `<imageDirectory>/<version>` and makes it current. An existing version of that name has the same bytes, and may be in use: it
- * stays, and the build is removed but for its snapshot of the agent, which may be that of a newer one. If the existing version is damaged, the build takes its place.
- */
+/** Moves a build to `<imageDirectory>/<version>` and makes it current. An intact existing version is identical and may be in use, so only a new agent snapshot is added to it. A damaged one is replaced. */
 export async function publish(buildDirectory: string, imageDirectory: string, version: string): Promise<string> {
   const directory = join(imageDirectory, version);
-  const isThere = existsSync(directory);
-  const isDamaged = isThere && !isWhole(directory, version);
-  // The directory is named like a leftover: if this process is killed, the next build removes it.
+  const exists = existsSync(directory);
+  const isDamaged = exists && !isIntact(directory, version);
+  // Named like a stale build, so the next build removes it after a crash.
   const damaged = join(imageDirectory, `${prefix}${version}`);
-  if (isThere && !isDamaged) {
+  if (exists && !isDamaged) {
     for (const name of readdirSync(buildDirectory).filter(isSnapshotName)) {
       if (!existsSync(join(directory, name))) renameSync(join(buildDirectory, name), join(directory, name));
     }
@@ -104,16 +93,16 @@ export async function publish(buildDirectory: string, imageDirectory: string, ve
   return directory;
 }
 
-function isWhole(directory: string, version: string): boolean {
+function isIntact(directory: string, version: string): boolean {
   try {
     const manifest = readManifest(directory);
     return manifest !== undefined && verifyVersion(directory, version, manifest, () => {}).length === 0;
   } catch {
-    return false; // the disk cannot read what is there
+    return false; // unreadable
   }
 }
 
-/** The links in an image's directory to one of its versions: the one that nodes boot, and the one that they booted before. */
+/** Symlinks in an image's directory. Nodes boot `current`. */
 type VersionLink = 'current' | 'previous';
 
 /** Returns the version that a link names; undefined if there is none. */
@@ -126,12 +115,12 @@ export function linkedVersion(imageDirectory: string, name: VersionLink): string
   }
 }
 
-/** Makes a version the current one at once, and remembers the old one as `previous`. The caller has to have the image's build directory. */
+/** Switches `current` atomically and updates `previous`. The caller must hold the image's lock (its build directory). */
 export function makeCurrent(imageDirectory: string, version: string): void {
   const before = linkedVersion(imageDirectory, 'current');
   if (before === version) return;
   replaceLink(imageDirectory, 'current', version);
-  // `previous` comes second: after a crash in between there is no way back, but nothing is wrong either.
+  // A crash between the two updates loses only the rollback target.
   if (before !== undefined) replaceLink(imageDirectory, 'previous', before);
   syncDirectory(imageDirectory);
 }

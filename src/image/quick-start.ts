@@ -1,12 +1,12 @@
-// Files with which systemd starts only what a diskless node needs at its boot. The rest follows a moment later (farm-later.target), or when something asks.
+// systemd configuration that boots only what a diskless node needs. Other units start shortly after (farm-later.target) or on demand.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RecipeFile } from './recipe-file.ts';
 
 const units = 'etc/systemd/system';
 
-/** Units that the distribution starts at boot, by the target that wants them, and that farm-later.target starts a moment after it. */
-const later: Readonly<Record<string, readonly string[]>> = {
+/** Units moved to farm-later.target, by their original target. */
+const deferredUnits: Readonly<Record<string, readonly string[]>> = {
   'sysinit.target': [
     'dev-hugepages.mount',
     'dev-mqueue.mount',
@@ -33,11 +33,8 @@ const later: Readonly<Record<string, readonly string[]>> = {
   'timers.target': ['fstrim.timer'],
 };
 
-/**
- * Units that only their users start: rpcbind and its kind when a path with locks is mounted (mount.nfs(8)). The others have no work on a node whose root
- * the initramfs has mounted, whose journal is in memory, and whose device nodes are there.
- */
-const asked: Readonly<Record<string, readonly string[]>> = {
+/** Units removed from boot. mount.nfs(8) starts rpcbind and related units when locking is needed. The rest are useless on a node whose root is already mounted, whose journal is volatile and whose device nodes exist. */
+const onDemandUnits: Readonly<Record<string, readonly string[]>> = {
   'sysinit.target': [
     'kmod-static-nodes.service',
     'ldconfig.service',
@@ -73,14 +70,14 @@ export function quickStartFiles(imagesSource: string): readonly RecipeFile[] {
     mode: 0o644,
   });
   const link = (path: string, target: string): RecipeFile => ({ path: `${units}/${path}`, kind: 'symlink', target });
-  // A link to /dev/null in place of a link to a unit takes the unit out of the boot, and leaves it usable (systemd.unit(5)).
-  const left = [later, asked].flatMap((table) =>
+  // Pointing the .wants link at /dev/null removes a unit from boot but leaves it usable (systemd.unit(5)).
+  const masks = [deferredUnits, onDemandUnits].flatMap((table) =>
     Object.entries(table).flatMap(([target, names]) => names.map((name) => link(`${target}.wants/${name}`, '/dev/null'))),
   );
-  const following = Object.values(later).flatMap((names) => names.map((name) => link(`farm-later.target.wants/${name}`, `/usr/lib/systemd/system/${name}`)));
+  const deferredLinks = Object.values(deferredUnits).flatMap((names) => names.map((name) => link(`farm-later.target.wants/${name}`, `/usr/lib/systemd/system/${name}`)));
   return [
-    ...left,
-    ...following,
+    ...masks,
+    ...deferredLinks,
     ...['farm-later.target', 'farm-later.timer', 'serial-getty@.service'].map((name) => file(name, name)),
     link('multi-user.target.wants/farm-later.timer', '../farm-later.timer'),
     file('devices.conf', 'device.d/farm.conf'),

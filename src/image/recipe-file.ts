@@ -1,4 +1,4 @@
-/** A file that a recipe adds to the root, or puts in the place of one that a package brought. Owned by root. */
+/** A root-owned file that a recipe adds or replaces. */
 export type RecipeFile =
   | { readonly path: string; readonly kind: 'file'; readonly content: Buffer; readonly mode: number }
   | { readonly path: string; readonly kind: 'symlink'; readonly target: string };

@@ -3,11 +3,11 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import * as z from 'zod';
-import { type Complaint, complaintsOf, inWords, nearest } from '../base/complaints.ts';
+import { type ValidationIssue, toValidationIssues, describeZodIssue, didYouMean } from '../base/validation-errors.ts';
 import { FarmError, systemCode } from '../base/errors.ts';
 import { type Checked, readYaml } from '../base/yaml-file.ts';
 import { type ModuleChoice, type ModuleClassName, moduleClasses } from './formats/modules.ts';
-import { type Locale, localeFiles, localeForms, resolveLocale } from './locale.ts';
+import { type Locale, localeFiles, localePatterns, resolveLocale } from './locale.ts';
 import { type Distribution, distributions } from './mirror.ts';
 import { quickStartFiles } from './quick-start.ts';
 import type { RecipeFile } from './recipe-file.ts';
@@ -15,7 +15,7 @@ import type { RecipeFile } from './recipe-file.ts';
 export interface Recipe {
   /** The image's name: the recipe's file name without `.yaml`. */
   readonly name: string;
-  /** `packages`: a system of packages; `busybox`: busybox and nothing else, on which packages are unpacked, not installed. */
+  /** `packages`: a full distribution; `busybox`: a busybox root into which packages are only unpacked. */
   readonly base: 'packages' | 'busybox';
   readonly distribution: Distribution;
   /** The release's code name, e.g. `trixie`. */
@@ -23,7 +23,7 @@ export interface Recipe {
   readonly mirror: string | undefined;
   /** Address of the archive with security fixes, or `none`; undefined for the distribution's own archive. */
   readonly security: string | undefined;
-  /** Components of the archive, beside those that every image needs. */
+  /** Additional archive components. */
   readonly components: readonly string[];
   /** Path of the file with the mirror's keys; undefined for the distribution's keys. */
   readonly keyring: string | undefined;
@@ -36,15 +36,15 @@ export interface Recipe {
   readonly modules: ModuleChoice;
   readonly exclude: readonly string[];
   readonly locale: Locale;
-  /** Names of packages of translations, without the language at their end. */
+  /** Translation package names without the language suffix. */
   readonly translations: readonly string[];
   readonly files: readonly RecipeFile[];
 }
 
-/** Directory of the recipes that farm brings, and of the files of the initramfs. */
+/** Directory of the built-in recipes and initramfs files. */
 export const imagesSource = fileURLToPath(new URL('../../images/', import.meta.url));
 
-export const imageNameForm: RegExp = /^[a-z0-9][a-z0-9.-]*$/;
+export const imageNamePattern: RegExp = /^[a-z0-9][a-z0-9.-]*$/;
 
 // Package names follow Debian policy 5.6.1, with apt's `name=version` and `name/suite`.
 const packageSchema = z.string().regex(/^[a-z0-9][a-z0-9.+-]+([=/][A-Za-z0-9.+:~-]+)?$/, 'expected the name of a Debian package');
@@ -61,11 +61,11 @@ const fileSchema = z.union(
 const classNames = Object.keys(moduleClasses) as [ModuleClassName, ...ModuleClassName[]];
 const suiteSchema = z.string().regex(/^[a-z][a-z0-9-]*$/, 'expected the code name of a release, such as trixie or noble');
 const noSecurity = 'expected none, or the address of security fixes, such as http://deb.debian.org/debian-security';
-const ofServerOr = (form: RegExp, example: string) => {
+const serverOrPattern = (pattern: RegExp, example: string) => {
   const expected = `expected server, or ${example}`;
   return z
     .string(expected)
-    .refine((text) => text === 'server' || form.test(text), expected)
+    .refine((text) => text === 'server' || pattern.test(text), expected)
     .optional();
 };
 const keysSchema = z.strictObject({
@@ -80,37 +80,36 @@ const keysSchema = z.strictObject({
   epoch: z.iso.datetime({ offset: true, error: 'expected a time such as 2026-01-01T00:00:00Z' }).transform((text) => Math.floor(Date.parse(text) / 1000)),
   packages: z.array(packageSchema),
   kernel: packageSchema.optional(),
-  modules: z.union([z.literal('all'), z.array(z.enum(classNames))], { error: moduleComplaint }),
+  modules: z.union([z.literal('all'), z.array(z.enum(classNames))], { error: moduleClassError }),
   exclude: z.array(z.string().startsWith('/', 'expected a pattern that starts with /')).default([]),
   start: z.enum(['everything', 'needed'], 'expected everything or needed').optional(),
-  language: ofServerOr(localeForms.language, 'a language with its country, such as de_DE'),
-  keyboard: ofServerOr(localeForms.keyboard, 'a layout such as de or ch(fr)'),
-  timezone: ofServerOr(localeForms.timezone, 'a zone such as Europe/Berlin'),
+  language: serverOrPattern(localePatterns.language, 'a language with its country, such as de_DE'),
+  keyboard: serverOrPattern(localePatterns.keyboard, 'a layout such as de or ch(fr)'),
+  timezone: serverOrPattern(localePatterns.timezone, 'a zone such as Europe/Berlin'),
   translations: z
     .array(z.string().regex(/^[a-z0-9][a-z0-9.+-]+$/, 'expected the name of a package without its language, such as libreoffice-l10n'))
     .default([]),
   files: z.record(pathSchema, fileSchema).default({}),
 });
 /** A recipe with `from` needs no other key. */
-const additionSchema = keysSchema.partial({ suite: true, epoch: true, packages: true, modules: true });
+const derivedRecipeSchema = keysSchema.partial({ suite: true, epoch: true, packages: true, modules: true });
 
-/** The keys of a recipe together with those of the recipes that it is made from, with their files read. */
+/** A recipe merged with its ancestors, with file contents loaded. */
 type Keys = Omit<z.output<typeof keysSchema>, 'files'> & { readonly files: readonly RecipeFile[] };
 
-/** Complains of a wrong module class by its name. zod itself would only complain that the last alternative of the union does not fit. */
-function moduleComplaint({ input }: { readonly input?: unknown }): string {
+/** Names the invalid module class; zod would only report that the union does not match. */
+function moduleClassError({ input }: { readonly input?: unknown }): string {
   const expected = `expected all, or a list of: ${classNames.join(', ')}`;
   const words = (Array.isArray(input) ? input : [input]).filter((word) => typeof word === 'string');
   const wrong = words.find((word) => !classNames.some((name) => name === word));
-  return wrong === undefined ? expected : `there is no module class ${wrong}${nearest(wrong, ['all', ...classNames])}; ${expected}`;
+  return wrong === undefined ? expected : `there is no module class ${wrong}${didYouMean(wrong, ['all', ...classNames])}; ${expected}`;
 }
 
-/** Returns true if apt would take the text for the name of a package. */
 export function isPackageName(text: string): boolean {
   return packageSchema.safeParse(text).success;
 }
 
-/** Returns the names of the recipes that farm brings, sorted. */
+/** Lists the built-in recipes, sorted. */
 export function recipeNames(): readonly string[] {
   return readdirSync(imagesSource)
     .filter((name) => name.endsWith('.yaml'))
@@ -131,18 +130,18 @@ export function isRecipePath(nameOrPath: string): boolean {
 function findRecipe(nameOrPath: string, directory: string): { readonly text: string; readonly path: string } {
   const isPath = isRecipePath(nameOrPath);
   const path = isPath ? resolve(directory, nameOrPath) : join(imagesSource, `${nameOrPath}.yaml`);
-  const guess = isPath ? '' : nearest(nameOrPath, recipeNames());
+  const guess = isPath ? '' : didYouMean(nameOrPath, recipeNames());
   const hint = isPath
-    ? 'correct the path, or give the name of one of the recipes that farm brings'
+    ? 'correct the path, or give the name of a built-in recipe'
     : `there are: ${recipeNames().join(', ')}; or give the path of your own`;
   return { text: read(path, 'recipe.missing', `there is no recipe ${isPath ? path : `${nameOrPath}${guess}`}`, hint).toString(), path };
 }
 
-/** Reads the text of the recipe `path`. Files that the recipe names as `source` lie beside it. Throws `FarmError` `recipe.*`. */
+/** Parses a recipe. `source` files are relative to `path`. Throws `FarmError` `recipe.*`. */
 export function parseRecipe(text: string, path: string): Recipe {
   const name = basename(path, '.yaml');
-  if (!imageNameForm.test(name)) {
-    throw new FarmError('recipe.invalid', `${path}: "${name}" cannot be an image's name`, 'rename the file: small letters, digits, dots and hyphens');
+  if (!imageNamePattern.test(name)) {
+    throw new FarmError('recipe.invalid', `${path}: "${name}" cannot be an image's name`, 'rename the file: lowercase letters, digits, dots and hyphens');
   }
   const { from: _, base = 'packages', distribution = 'debian', start, language, keyboard, timezone, ...keys } = readKeys(text, path, []);
   const locale = resolveLocale({ language, keyboard, timezone });
@@ -156,17 +155,17 @@ export function parseRecipe(text: string, path: string): Recipe {
     keyring: keys.keyring,
     mirror: keys.mirror?.replace(/\/$/, ''),
     security: keys.security?.replace(/\/$/, ''),
-    files: laidOver(laidOver(start === 'needed' ? quickStartFiles(imagesSource) : [], keys.files), localeFiles(locale)),
+    files: mergeFiles(mergeFiles(start === 'needed' ? quickStartFiles(imagesSource) : [], keys.files), localeFiles(locale)),
   };
 }
 
-/** Reads a recipe and those that it is made from. `makes` are the paths of the recipes that are made from this one. */
-function readKeys(text: string, path: string, makes: readonly string[]): Keys {
-  if (makes.includes(path)) throw new FarmError('recipe.invalid', `${path} is made from itself`, `correct from: in ${makes.at(-1)}`);
+/** Reads a recipe and its ancestors. `derivedPaths` is for cycle detection. */
+function readKeys(text: string, path: string, derivedPaths: readonly string[]): Keys {
+  if (derivedPaths.includes(path)) throw new FarmError('recipe.invalid', `${path} is made from itself`, `correct from: in ${derivedPaths.at(-1)}`);
   const yaml = readYaml(text, path, (value): Checked<Keys> => {
     const hasFrom = typeof value === 'object' && value !== null && 'from' in value;
-    const parsed = (hasFrom ? additionSchema : keysSchema).safeParse(value, { error: inWords });
-    if (!parsed.success) return { complaints: complaintsOf(parsed.error.issues, keysAt) };
+    const parsed = (hasFrom ? derivedRecipeSchema : keysSchema).safeParse(value, { error: describeZodIssue });
+    if (!parsed.success) return { complaints: toValidationIssues(parsed.error.issues, keysAt) };
     const { from, keyring, files, ...written } = parsed.data;
     const own = {
       ...written,
@@ -174,27 +173,27 @@ function readKeys(text: string, path: string, makes: readonly string[]): Keys {
       files: Object.entries(files).map(([at, file]) => recipeFile(at, file, path)),
     };
     const below = from === undefined ? undefined : findRecipe(from, dirname(path));
-    // Without `from`, the schema has demanded the keys that every recipe needs.
-    const keys = below === undefined ? (own as Keys) : joined(readKeys(below.text, below.path, [...makes, path]), own);
-    const complaints = keys.base === 'busybox' ? busyboxComplaints(keys) : [];
-    return complaints.length > 0 ? { complaints } : { data: keys };
+    // Without `from`, the schema has enforced all required keys.
+    const keys = below === undefined ? (own as Keys) : mergeRecipes(readKeys(below.text, below.path, [...derivedPaths, path]), own);
+    const errors = keys.base === 'busybox' ? validateBusyboxRecipe(keys) : [];
+    return errors.length > 0 ? { complaints: errors } : { data: keys };
   });
   if (yaml.kind === 'data') return yaml.data;
   throw new FarmError('recipe.invalid', yaml.message, "correct the recipe; images/debian-13.yaml is an example with every key's meaning");
 }
 
-/** Adds the lists and files of `own` to those of `below`. Its other keys take the place of those below. */
-function joined(below: Keys, own: Pick<Keys, 'files'> & Omit<z.output<typeof additionSchema>, 'files'>): Keys {
+/** Merges lists and files; other keys of `own` override those of `below`. */
+function mergeRecipes(below: Keys, own: Pick<Keys, 'files'> & Omit<z.output<typeof derivedRecipeSchema>, 'files'>): Keys {
   const both = (key: 'packages' | 'components' | 'exclude' | 'translations') => ({ [key]: [...new Set([...below[key], ...(own[key] ?? [])])] });
   const lists = { ...both('packages'), ...both('components'), ...both('exclude'), ...both('translations') };
-  return Object.assign({}, below, own, lists, { files: laidOver(below.files, own.files) });
+  return Object.assign({}, below, own, lists, { files: mergeFiles(below.files, own.files) });
 }
 
-function laidOver(below: readonly RecipeFile[], above: readonly RecipeFile[]): readonly RecipeFile[] {
+function mergeFiles(below: readonly RecipeFile[], above: readonly RecipeFile[]): readonly RecipeFile[] {
   return [...below.filter((file) => !above.some((other) => other.path === file.path)), ...above];
 }
 
-function busyboxComplaints(keys: Keys): readonly Complaint[] {
+function validateBusyboxRecipe(keys: Keys): readonly ValidationIssue[] {
   const settings = (['language', 'keyboard', 'timezone'] as const).filter((key) => keys[key] !== undefined);
   return [
     ...(keys.exclude.length > 0 ? [{ path: ['exclude'], message: 'packages on base: busybox are unpacked whole, so nothing can be excluded' }] : []),
@@ -202,7 +201,7 @@ function busyboxComplaints(keys: Keys): readonly Complaint[] {
   ];
 }
 
-/** Returns the keys that the map at `path` may have. They are known for the outermost map only: the schema of a file lists its keys in its own message. */
+/** Lists the valid keys, at the top level only; the file schema names its keys in its own message. */
 function keysAt(path: readonly PropertyKey[]): readonly string[] {
   return path.length === 0 ? Object.keys(keysSchema.shape) : [];
 }

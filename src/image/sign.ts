@@ -1,18 +1,16 @@
-// Makes the farm's image key and the signatures that nodes check: RSA PKCS #1 v1.5 with SHA-256 (RFC 8017 8.2).
-// busybox dc can verify such signatures.
+// Image keys and signatures: RSA PKCS #1 v1.5 with SHA-256 (RFC 8017 8.2), which nodes can verify with busybox dc.
 import { createPrivateKey, createPublicKey, createSign, generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 import { createReadStream, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { FarmError, sentence, systemCode } from '../base/errors.ts';
-import { giveToOwner } from '../base/owner.ts';
+import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
+import { chownToDirectoryOwner } from '../base/owner.ts';
 
-/** Bits of the key: as strong as 128-bit ciphers (NIST SP 800-57), and checked by dc in a few seconds even on old machines. */
+/** 128-bit security (NIST SP 800-57); dc verifies it in seconds even on old machines. */
 const modulusBits = 3072;
 
 /** Path of the key's public part in the initramfs. */
 export const publicKeyPath = 'etc/farm/image.modulus';
 
-/** End of a signature's file name: `root.squashfs.sig`. */
 export const signatureSuffix = '.sig';
 
 /** Reads the key in `path`; undefined if there is none. Throws `FarmError` `image.key`. */
@@ -22,27 +20,27 @@ export function readImageKey(path: string): KeyObject | undefined {
     text = readFileSync(path, 'utf8');
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return undefined;
-    throw new FarmError('image.key', `the image key ${path} cannot be read: ${sentence(error)}`, 'run it as the user whose it is, or as root', error);
+    throw new FarmError('image.key', `the image key ${path} cannot be read: ${errorMessage(error)}`, 'run it as its owner, or as root', error);
   }
   try {
     const key = createPrivateKey(text);
     const { modulusLength, publicExponent } = key.asymmetricKeyDetails ?? {};
     if (key.asymmetricKeyType === 'rsa' && modulusLength === modulusBits && publicExponent === 65_537n) return key;
   } catch (error) {
-    throw new FarmError('image.key', `${path} is no private key: ${sentence(error)}`, 'restore it from a backup', error);
+    throw new FarmError('image.key', `${path} is not a private key: ${errorMessage(error)}`, 'restore it from a backup', error);
   }
-  throw new FarmError('image.key', `${path} is no RSA key of ${modulusBits} bits with exponent 65537`, 'restore it from a backup, or remove it and sign anew');
+  throw new FarmError('image.key', `${path} is not an RSA key of ${modulusBits} bits with exponent 65537`, 'restore it from a backup, or remove it and sign again');
 }
 
-/** Makes a key that only the owner of the directory can read, because the server signs with it. Throws if the file exists. */
-export function makeImageKey(path: string): KeyObject {
+/** The key is readable only by the directory's owner, as whom the server signs. Throws if the file exists. */
+export function generateImageKey(path: string): KeyObject {
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: modulusBits, publicExponent: 65_537 });
   writeFileSync(path, privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600, flag: 'wx' });
-  giveToOwner(path, dirname(path));
+  chownToDirectoryOwner(path, dirname(path));
   return privateKey;
 }
 
-/** Returns the signature of `bytes`, always the same for the same key and bytes. `openssl dgst -sha256 -verify` checks it too. */
+/** Deterministic, and verifiable with `openssl dgst -sha256 -verify`. */
 export function signBytes(key: KeyObject, bytes: Buffer): Buffer {
   return sign('sha256', bytes, key);
 }
@@ -53,10 +51,7 @@ export function publicModulus(key: KeyObject): string {
   return Buffer.from(n, 'base64url').toString('hex').toUpperCase();
 }
 
-/**
- * Returns true if the initramfs of a version is signed with the farm's key, or if there is no key and no signature. An initramfs with the key in it takes
- * signed files only.
- */
+/** Returns true if the initramfs is signed with `key`, or there is neither key nor signature. An initramfs containing the key accepts only signed files. */
 export async function isSignedWith(key: KeyObject | undefined, versionDirectory: string): Promise<boolean> {
   const initramfs = join(versionDirectory, 'initramfs');
   const signature = `${initramfs}${signatureSuffix}`;

@@ -1,24 +1,24 @@
-// Checks that a version of an image is unchanged: every file has its size and SHA-256, and no other file is there.
+// Verifies an image version: file sizes, SHA-256 sums, and absence of extra files.
 import { createHash } from 'node:crypto';
 import { closeSync, constants, lstatSync, openSync, readdirSync, readFileSync, readlinkSync, readSync, type Stats } from 'node:fs';
 import { systemCode, WireError } from '../base/errors.ts';
 import { isSnapshotName } from './agent-snapshot.ts';
-import { type ImageManifest, versionOf } from './built.ts';
+import { type ImageManifest, versionOf } from './manifest.ts';
 import { type ManifestEntry, parseMtree } from './formats/mtree.ts';
 
 /** A difference: `path` is from the version's directory, one character a byte; `says` is a clause such as `is missing`. */
-export interface Fault {
+export interface FileMismatch {
   readonly path: string;
   readonly says: string;
 }
 
-/** Bytes of one read(2): enough that the number of calls does not matter. */
+/** Large enough to make system call overhead negligible. */
 const chunkBytes = 1 << 20;
 
 /** Reads every byte of the version in `directory` and returns the differences, sorted by path. `onProgress` gets the number of bytes read so far. */
-export function verifyVersion(directory: string, version: string, manifest: ImageManifest, onProgress: (bytes: number) => void): readonly Fault[] {
+export function verifyVersion(directory: string, version: string, manifest: ImageManifest, onProgress: (bytes: number) => void): readonly FileMismatch[] {
   const top = Buffer.from(directory).toString('latin1');
-  const faults: Fault[] = [];
+  const mismatches: FileMismatch[] = [];
   let read = 0;
   const onRead = (bytes: number): void => {
     read += bytes;
@@ -26,35 +26,35 @@ export function verifyVersion(directory: string, version: string, manifest: Imag
   };
   const check = (path: string, wanted: { readonly size: number; readonly sha256: string | undefined }): void => {
     const found = statsOf(`${top}/${path}`);
-    const says = found === undefined ? 'is missing' : contentFault(`${top}/${path}`, found, wanted, onRead);
-    if (says !== undefined) faults.push({ path, says });
+    const says = found === undefined ? 'is missing' : checkContent(`${top}/${path}`, found, wanted, onRead);
+    if (says !== undefined) mismatches.push({ path, says });
   };
-  if (versionOf(manifest.contents) !== version) faults.push({ path: 'manifest.json', says: `is of version ${versionOf(manifest.contents)}` });
+  if (versionOf(manifest.contents) !== version) mismatches.push({ path: 'manifest.json', says: `is of version ${versionOf(manifest.contents)}` });
   for (const [path, content] of Object.entries(manifest.contents)) check(path, content);
-  const entries = rootEntries(`${top}/root.mtree`, faults);
+  const entries = rootEntries(`${top}/root.mtree`, mismatches);
   for (const entry of entries ?? []) {
     const path = entry.path === '.' ? 'root' : `root/${entry.path}`;
     if (entry.kind === 'file') check(path, entry);
     else {
-      const says = kindFault(`${top}/${path}`, entry);
-      if (says !== undefined) faults.push({ path, says });
+      const says = checkKind(`${top}/${path}`, entry);
+      if (says !== undefined) mismatches.push({ path, says });
     }
   }
   // Without a readable list, every path of the root would be reported.
   if (entries !== undefined) {
     const known = new Set(['manifest.json', ...Object.keys(manifest.contents), ...entries.map(({ path }) => (path === '.' ? 'root' : `root/${path}`))]);
-    const holders = new Set([...known].flatMap(parentsOf));
-    for (const path of below(top, ''))
-      if (!known.has(path) && !holders.has(path) && !isSnapshotName(path)) faults.push({ path, says: 'does not belong there' });
+    const parentDirectories = new Set([...known].flatMap(parentsOf));
+    for (const path of walkPaths(top, ''))
+      if (!known.has(path) && !parentDirectories.has(path) && !isSnapshotName(path)) mismatches.push({ path, says: 'does not belong there' });
   }
-  return faults.sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0));
+  return mismatches.sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0));
 }
 
-function rootEntries(path: string, faults: Fault[]): readonly ManifestEntry[] | undefined {
+function rootEntries(path: string, mismatches: FileMismatch[]): readonly ManifestEntry[] | undefined {
   try {
     return parseMtree(readFileSync(Buffer.from(path, 'latin1')));
   } catch (error) {
-    if (error instanceof WireError) faults.push({ path: 'root.mtree', says: `cannot be read: ${error.message}` });
+    if (error instanceof WireError) mismatches.push({ path: 'root.mtree', says: `cannot be read: ${error.message}` });
     else if (systemCode(error) !== 'ENOENT') throw error; // a missing list has been reported already
     return undefined;
   }
@@ -69,13 +69,13 @@ function statsOf(path: string): Stats | undefined {
   }
 }
 
-function contentFault(
+function checkContent(
   path: string,
   found: Stats,
   { size, sha256 }: { readonly size: number; readonly sha256: string | undefined },
   onRead: (bytes: number) => void,
 ): string | undefined {
-  if (!found.isFile()) return 'is no file';
+  if (!found.isFile()) return 'is not a file';
   if (found.size !== size) return `has ${found.size} bytes, not ${size}`;
   if (sha256 === undefined) return 'has no checksum in root.mtree';
   return hashFile(path, onRead) === sha256 ? undefined : `has the right size of ${size} bytes, but other content`;
@@ -97,13 +97,13 @@ function hashFile(path: string, onRead: (bytes: number) => void): string {
   }
 }
 
-/** Checks an object without bytes. Device nodes, fifos and sockets are in the list only. */
-function kindFault(path: string, entry: ManifestEntry): string | undefined {
+/** Checks a non-regular file. Devices, FIFOs and sockets exist only in root.mtree. */
+function checkKind(path: string, entry: ManifestEntry): string | undefined {
   const found = statsOf(path);
   if (entry.kind !== 'directory' && entry.kind !== 'symlink') return found === undefined ? undefined : 'is on disk, but belongs into root.mtree only';
   if (found === undefined) return 'is missing';
-  if (entry.kind === 'directory') return found.isDirectory() ? undefined : 'is no directory';
-  if (!found.isSymbolicLink()) return 'is no symlink';
+  if (entry.kind === 'directory') return found.isDirectory() ? undefined : 'is not a directory';
+  if (!found.isSymbolicLink()) return 'is not a symlink';
   const target = readlinkSync(Buffer.from(path, 'latin1'), 'latin1');
   return target === entry.target ? undefined : 'is a symlink to something else';
 }
@@ -112,10 +112,10 @@ function parentsOf(path: string): readonly string[] {
   return [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index));
 }
 
-function* below(top: string, path: string): Iterable<string> {
+function* walkPaths(top: string, path: string): Iterable<string> {
   for (const entry of readdirSync(Buffer.from(`${top}/${path}`, 'latin1'), { withFileTypes: true, encoding: 'latin1' })) {
     const inner = path === '' ? entry.name : `${path}/${entry.name}`;
     yield inner;
-    if (entry.isDirectory()) yield* below(top, inner);
+    if (entry.isDirectory()) yield* walkPaths(top, inner);
   }
 }

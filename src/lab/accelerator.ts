@@ -3,7 +3,7 @@
 import { FarmError } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
 import type { Accelerator } from './lab-plan.ts';
-import { acceleratorOption, labProcessor } from './qemu.ts';
+import { acceleratorOption, labCpuModel } from './qemu.ts';
 
 /** A kernel that takes longer than this to initialize under KVM would be no slower under TCG. */
 const probeTimeoutMs = 5000;
@@ -24,7 +24,7 @@ export async function chooseAccelerator(requested: Accelerator | 'auto', kernel:
 /** Boots `kernel` until it looks for a root file system. Returns the reason if it does not get that far. */
 export async function probeBoot(accelerator: Accelerator, kernel: string, timeoutMs: number): Promise<string | undefined> {
   const args = [
-    ['-accel', acceleratorOption(accelerator, 1), '-cpu', labProcessor, '-m', '256'],
+    ['-accel', acceleratorOption(accelerator, 1), '-cpu', labCpuModel, '-m', '256'],
     ['-nodefaults', '-no-user-config', '-display', 'none', '-serial', 'stdio', '-no-reboot'],
     ['-kernel', kernel, '-append', 'console=ttyS0 quiet no_timer_check cryptomgr.notests panic=-1'],
   ].flat();

@@ -7,7 +7,7 @@ import type { Lab } from './lab.ts';
 
 /** Key that leaves the console: Ctrl-], as in telnet and virsh, because no program on a serial line needs it. */
 const leaveKey = 0x1d;
-/** Bytes of earlier output that are shown first, about a screen, so that one sees where the machine is. */
+/** About one screen of earlier output is replayed. */
 const recentBytes = 2000;
 
 /** A stream that may be a terminal. */
@@ -16,12 +16,12 @@ interface Terminal extends Readable {
   setRawMode?(raw: boolean): unknown;
 }
 
-/** Returns the last whole lines of a console's log, at most `most` bytes. */
-export function recentOutput(path: string, most: number): Buffer {
+/** Returns the last whole lines of a console log. */
+export function recentOutput(path: string, maxBytes: number): Buffer {
   const file = openSync(path, 'r');
   try {
     const { size } = fstatSync(file);
-    const bytes = Buffer.alloc(Math.min(size, most));
+    const bytes = Buffer.alloc(Math.min(size, maxBytes));
     readSync(file, bytes, 0, bytes.length, size - bytes.length);
     return bytes.subarray(bytes.indexOf(0x0a) + 1);
   } finally {
@@ -29,10 +29,7 @@ export function recentOutput(path: string, most: number): Buffer {
   }
 }
 
-/**
- * Connects `stdin` and `stdout` to the machine's console until Ctrl-], the end of `stdin`, or the end of the machine, and returns which of these it was. The
- * terminal is raw meanwhile, and restored after. Throws `FarmError` `lab.console` if the machine is off.
- */
+/** Attaches to a console in raw mode until Ctrl-] or EOF (`left`) or the machine exits (`ended`). Throws `FarmError` `lab.console` if it is off. */
 export async function attachConsole(
   lab: Pick<Lab, 'machines' | 'consoleLog' | 'consoleSocket'>,
   machine: string,
@@ -72,7 +69,7 @@ export async function attachConsole(
     connection.off('data', show).resume();
     connection.end(); // so that the last typed bytes still go out
     connection.unref();
-    // Resets the terminal, which may still be as the machine has left it: no colours, lines wrap (SeaBIOS switches that off), the cursor is shown.
+    // Reset colours, line wrap (which SeaBIOS disables) and cursor visibility.
     if (terminal) stdout.write('\x1b[0m\x1b[?7h\x1b[?25h\r\n');
   }
 }

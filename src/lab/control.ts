@@ -1,4 +1,4 @@
-// The requests and answers of a running lab, over the unix socket in its directory: one JSON line each.
+// The lab control protocol: JSON lines over a unix socket.
 import { connect, type Socket } from 'node:net';
 import * as z from 'zod';
 import { FarmError, systemCode } from '../base/errors.ts';
@@ -10,7 +10,7 @@ export const requestSchema = z.discriminatedUnion('do', [
   z.object({ do: z.literal('kill-serve'), signal: z.enum(['SIGTERM', 'SIGKILL', 'SIGINT', 'SIGHUP', 'SIGSTOP', 'SIGCONT']) }),
   z.object({ do: z.literal('restart-serve') }),
   z.object({ do: z.literal('down') }),
-  /** Stops everything and writes the machines' memory. The lab goes on when it is asked to, or when the connection closes. */
+  /** Pauses the lab and saves its memory. It resumes on request or disconnect. */
   z.object({ do: z.literal('save'), directory: z.string() }),
   z.object({ do: z.literal('go-on') }),
 ]);
@@ -38,7 +38,7 @@ const statusSchema = z.object({
       log: z.string(),
       serial: z.string(),
       monitor: z.string(),
-      /** Reason why QEMU ended, if nobody asked for that. */
+      /** Why QEMU exited, if unexpectedly. */
       ended: z.string().optional(),
     }),
   ),
@@ -56,10 +56,10 @@ export type LabStatus = z.infer<typeof statusSchema>;
 export type MachineStatus = LabStatus['machines'][number];
 export type Reply = z.infer<typeof replySchema>;
 
-/** Characters of the longest request; a longer line does not come from this program. */
-export const longestRequest = 8192;
+/** This program never sends longer lines. */
+export const maxRequestLength = 8192;
 
-/** Reads a line that a lab answered. Throws `FarmError` `lab.control`. */
+/** Throws `FarmError` `lab.control`. */
 export function parseReply(line: string): Reply {
   try {
     return replySchema.parse(JSON.parse(line));
@@ -68,11 +68,8 @@ export function parseReply(line: string): Reply {
   }
 }
 
-/**
- * Sends a request to the lab behind `socket`, and returns the lab's state after it was carried out. `answered` gets the connection then, and closes it. Throws
- * `FarmError` `lab.gone` if no lab listens, or the lab's own refusal.
- */
-export function ask(socket: string, request: Request, answered = (connection: Socket): unknown => connection.end()): Promise<LabStatus> {
+/** Sends a request and returns the resulting status. `onReply` must close the connection. Throws `FarmError` `lab.gone` if nothing listens, or the lab's error. */
+export function sendLabRequest(socket: string, request: Request, onReply = (connection: Socket): unknown => connection.end()): Promise<LabStatus> {
   return new Promise((resolve, reject) => {
     const gone = (cause?: unknown) => reject(new FarmError('lab.gone', 'no lab answers here', 'start one with: farm lab up', cause));
     const connection = connect(socket);
@@ -82,7 +79,7 @@ export function ask(socket: string, request: Request, answered = (connection: So
     });
     connection.on('close', () => gone());
     const receive = (line: string) => {
-      answered(connection);
+      onReply(connection);
       try {
         const reply = parseReply(line);
         if (reply.ok) resolve(reply.status);

@@ -5,7 +5,7 @@ import { StringDecoder } from 'node:string_decoder';
 
 const chunkBytes = 65_536;
 
-/** Hands everything in the file, and then everything that is added, to `onChunk`, until `onChunk` returns true, or `signal` aborts; then returns false. */
+/** Streams existing and appended data to `onChunk` until it returns true. Returns false on abort. */
 export async function followFile(path: string, onChunk: (chunk: Buffer) => boolean, signal: AbortSignal): Promise<boolean> {
   const file = await open(path, 'r');
   let changed = () => {};

@@ -6,12 +6,12 @@ export function planFile(directory: string): string {
   return join(directory, 'lab.json');
 }
 
-/** The number of the lab's first process, and when it started. */
+/** Pid and start time of the lab's first process. */
 export function processFile(directory: string): string {
   return join(directory, 'pid.json');
 }
 
-/** The log of the lab itself: machines started and stopped, QEMU's complaints. */
+/** Logs machine starts and stops, and QEMU's stderr. */
 export function labLog(directory: string): string {
   return join(directory, 'lab.log');
 }

@@ -5,15 +5,15 @@ import type { Cidr, Ipv4, Mac } from '../base/addresses.ts';
 import { parseIpv4, parseMac } from '../base/addresses.ts';
 import { FarmError } from '../base/errors.ts';
 
-/** Network cards whose QEMU option ROM is iPXE, for BIOS and UEFI: what an old and a new PC look like to the loader and the kernel. */
-export const cards = ['e1000', 'virtio-net-pci'] as const;
-export type Card = (typeof cards)[number];
+/** NICs with an iPXE option ROM for BIOS and UEFI, representing an old and a new PC. */
+export const nicModels = ['e1000', 'virtio-net-pci'] as const;
+export type NicModel = (typeof nicModels)[number];
 
-/** `uefi` is stock EDK2, which tries PXE first; `uefi-http` is the same with its PXE switched off, so that it comes to HTTP boot at once. */
+/** `uefi` is stock EDK2, which tries PXE first; `uefi-http` disables PXE to reach HTTP boot immediately. */
 export const firmwares = ['bios', 'uefi', 'uefi-http'] as const;
 export type Firmware = (typeof firmwares)[number];
 
-/** The boot ROM on the card: `card` is the one that QEMU puts there, `none` is no ROM, and a path is another one. */
+/** The NIC's boot ROM: QEMU's default (`card`), none, or a file. */
 export type Rom = 'card' | 'none' | `/${string}`;
 
 export const accelerators = ['kvm', 'tcg'] as const;
@@ -24,18 +24,16 @@ export interface MachineOptions {
   readonly mac: Mac;
   /** Memory in MiB; 512 by default. */
   readonly memoryMiB?: number;
-  /** Number of virtual processors; 1 by default. */
+  /** Defaults to 1. */
   readonly cpus?: number;
-  /** Model of the processor, as QEMU's -cpu takes it; by default one with all that QEMU emulates quickly. */
+  /** QEMU -cpu model; defaults to all features that emulate quickly. */
   readonly processor?: string | undefined;
-  /**
-   * Network card; by default `e1000`, whose driver is in every distribution's kernel, or with UEFI `virtio-net-pci`, for which EDK2 has a driver of its own.
-   */
-  readonly card?: Card;
+  /** NIC model. Defaults to `e1000`, which every kernel supports, or with UEFI `virtio-net-pci`, which EDK2 supports natively. */
+  readonly card?: NicModel;
   readonly firmware: Firmware;
   /** Boot ROM; by default `card`, or with UEFI and `virtio-net-pci` `none`, because a ROM's iPXE would take the place of EDK2's own network boot. */
   readonly rom?: Rom;
-  /** True for a screen, a keyboard and a mouse, which a VNC viewer reaches. */
+  /** Adds a screen, keyboard and mouse over VNC. */
   readonly screen?: boolean;
   /** Default: `tcg`. */
   readonly accelerator?: Accelerator | undefined;
@@ -67,26 +65,26 @@ export interface LabPlan {
   readonly serve: ServeCommand;
   /** True if the machines are switched on with the lab. */
   readonly powerOn: boolean;
-  /** True if the lab goes on when the process that started it ends. */
+  /** Whether the lab outlives the process that started it. */
   readonly keep: boolean;
-  /** Absolute path of the saved lab from which the machines go on. */
+  /** Absolute path of a saved lab to resume. */
   readonly saved?: string | undefined;
 }
 
-/** Least memory of a machine in MiB: with less, iPXE and a kernel with its initramfs do not fit; EDK2 needs more for itself. */
-const leastMemoryMiB = { bios: 64, uefi: 192, 'uefi-http': 192 } as const;
+/** Enough for iPXE, kernel and initramfs; EDK2 needs more. */
+const minMemoryMiB = { bios: 64, uefi: 192, 'uefi-http': 192 } as const;
 
-function cardOf({ firmware, card }: MachineOptions): { readonly card: Card; readonly rom: Rom } {
-  if (firmware === 'bios') return { card: card ?? 'e1000', rom: 'card' };
-  return card === 'e1000' ? { card, rom: 'card' } : { card: 'virtio-net-pci', rom: 'none' };
+function nicDefaults({ firmware, card: nic }: MachineOptions): { readonly card: NicModel; readonly rom: Rom } {
+  if (firmware === 'bios') return { card: nic ?? 'e1000', rom: 'card' };
+  return nic === 'e1000' ? { card: nic, rom: 'card' } : { card: 'virtio-net-pci', rom: 'none' };
 }
 
-/** Fills in the defaults of `machines`. Throws `FarmError` `lab.machine` for a name, address or size that cannot be. */
+/** Applies defaults. Throws `FarmError` `lab.machine` for an invalid name, address or size. */
 export function planMachines(machines: readonly MachineOptions[]): MachinePlan[] {
   const seen = new Set<string>();
   return machines.map((machine) => {
-    const plan = { memoryMiB: 512, cpus: 1, screen: false, ...cardOf(machine), ...machine };
-    const least = leastMemoryMiB[plan.firmware];
+    const plan = { memoryMiB: 512, cpus: 1, screen: false, ...nicDefaults(machine), ...machine };
+    const minimum = minMemoryMiB[plan.firmware];
     if (!/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/.test(plan.name)) {
       throw new FarmError('lab.machine', `"${plan.name}" cannot be a machine's name in the lab`, 'use letters, digits, dots and dashes, 63 at most');
     }
@@ -95,11 +93,11 @@ export function planMachines(machines: readonly MachineOptions[]): MachinePlan[]
       seen.add(key);
     }
     if (parseMac(plan.mac) !== plan.mac) throw new FarmError('lab.machine', `${plan.name} has no MAC address`, 'write it as 52:54:00:12:34:56');
-    if (!Number.isInteger(plan.memoryMiB) || plan.memoryMiB < least) {
-      throw new FarmError('lab.machine', `${plan.name} cannot have ${plan.memoryMiB} MiB of memory`, `give it ${least} or more, in whole MiB`);
+    if (!Number.isInteger(plan.memoryMiB) || plan.memoryMiB < minimum) {
+      throw new FarmError('lab.machine', `${plan.name} cannot have ${plan.memoryMiB} MiB of memory`, `give it ${minimum} or more, in whole MiB`);
     }
     if (!Number.isInteger(plan.cpus) || plan.cpus < 1) {
-      throw new FarmError('lab.machine', `${plan.name} cannot have ${plan.cpus} processors`, 'give it one or more');
+      throw new FarmError('lab.machine', `${plan.name} cannot have ${plan.cpus} CPUs`, 'give it one or more');
     }
     return plan;
   });
@@ -116,7 +114,7 @@ export const machineSchema: z.ZodType<MachinePlan> = z.object({
   memoryMiB: z.number(),
   cpus: z.number(),
   processor: z.string().optional(),
-  card: z.enum(cards),
+  card: z.enum(nicModels),
   firmware: z.enum(firmwares),
   rom: z.custom<Rom>((value) => value === 'card' || value === 'none' || (typeof value === 'string' && value.startsWith('/'))),
   screen: z.boolean().default(false),
@@ -135,7 +133,7 @@ const planSchema: z.ZodType<LabPlan> = z.object({
   saved: z.string().optional(),
 });
 
-/** Reads the text of a lab's plan file. Throws an error of JSON.parse or zod for anything that is no plan. */
+/** Throws JSON.parse or zod errors for an invalid plan. */
 export function parsePlan(text: string): LabPlan {
   return planSchema.parse(JSON.parse(text));
 }

@@ -1,20 +1,20 @@
-// Records which process a lab is, with its start time, so that a later process with the same number is not taken for it.
+// Records the lab's pid with its start time, to detect pid reuse.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
-import { processStart } from '../base/process-start.ts';
+import { processStartTime } from '../base/process-start.ts';
 import { processFile } from './lab-files.ts';
 
 const labProcess = z.object({ pid: z.number(), start: z.string() });
 
 export type LabProcess = Readonly<z.infer<typeof labProcess>>;
 
-/** Pause between two looks whether the process runs, in milliseconds: nobody reports the end of a process that is no child. */
-const lookInterval = 20;
+/** Polling is needed because the process is not our child. */
+const pollIntervalMs = 20;
 
 /** Records the running process `pid` as the lab of `directory`. */
 export function writeProcess(directory: string, pid: number): void {
-  writeFileSync(processFile(directory), `${JSON.stringify({ pid, start: processStart(pid) })}\n`);
+  writeFileSync(processFile(directory), `${JSON.stringify({ pid, start: processStartTime(pid) })}\n`);
 }
 
 /** Returns the lab's process, or undefined if it does not run. */
@@ -23,20 +23,20 @@ export function readProcess(directory: string): LabProcess | undefined {
     const found = labProcess.parse(JSON.parse(readFileSync(processFile(directory), 'utf8')));
     return alive(found) ? found : undefined;
   } catch {
-    return undefined; // no such file, or one that a crash has torn: no lab can be found through it
+    return undefined; // missing, or torn by a crash
   }
 }
 
 export function alive(process: LabProcess): boolean {
-  return processStart(process.pid) === process.start;
+  return processStartTime(process.pid) === process.start;
 }
 
-/** Waits until the process has ended, and returns false if that takes longer than `milliseconds`. */
-export async function waitForEnd(lab: LabProcess, milliseconds: number): Promise<boolean> {
+/** Returns false on timeout. */
+export async function waitForLabExit(lab: LabProcess, milliseconds: number): Promise<boolean> {
   const until = Date.now() + milliseconds;
   while (alive(lab)) {
     if (Date.now() > until) return false;
-    await delay(lookInterval);
+    await delay(pollIntervalMs);
   }
   return true;
 }

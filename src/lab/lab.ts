@@ -1,4 +1,4 @@
-// Starts a virtual farm in namespaces of its own, finds a running one by its directory, and controls it by its socket.
+// Starts, finds and controls a virtual farm running in its own namespaces.
 
 import type { ChildProcess, StdioOptions } from 'node:child_process';
 import { spawn } from 'node:child_process';
@@ -7,13 +7,13 @@ import { connect, type Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { FarmError, sentence } from '../base/errors.ts';
+import { FarmError, errorMessage } from '../base/errors.ts';
 import type { RunOptions } from '../base/processes.ts';
 import { run } from '../base/processes.ts';
-import { ask, type LabStatus, type PowerAction, parseReply, type Reply, type ServeSignal } from './control.ts';
+import { sendLabRequest, type LabStatus, type PowerAction, parseReply, type Reply, type ServeSignal } from './control.ts';
 import { consoleLog, labLog, planFile, processFile, serveLog, variablesFile } from './lab-files.ts';
 import { type LabNetwork, type LabPlan, type MachineOptions, parsePlan, planMachines, type ServeCommand } from './lab-plan.ts';
-import { alive, type LabProcess, readProcess, waitForEnd, writeProcess } from './lab-process.ts';
+import { alive, type LabProcess, readProcess, waitForLabExit, writeProcess } from './lab-process.ts';
 import { lineSplitter } from './line-splitter.ts';
 import { enterCommand, requireNamespaces } from './namespaces.ts';
 import { networkCommands } from './network.ts';
@@ -23,13 +23,13 @@ import { controlSocket, machineSockets, makeSocketDirectory, removeSocketDirecto
 /** Kernel arguments for the machines of a lab (kernel-parameters). */
 export const labKernelArgs: string = [
   'console=ttyS0,115200',
-  // On a busy host an emulated machine misses ticks of the timer, and Linux would take the board for broken.
+  // On a busy host the guest misses timer ticks, and Linux would consider the timer broken.
   'no_timer_check',
-  // Self-tests and hardening cost an emulated processor seconds of each boot, and so does systemd's program for the security module bpf.
+  // Self-tests, hardening and systemd's BPF LSM program cost seconds per emulated boot.
   'cryptomgr.notests mitigations=off init_on_alloc=0 rodata=off lsm=landlock,lockdown,yama,apparmor',
   // Programs start a quarter faster in QEMU if their libraries have the same addresses each time.
   'norandmaps',
-  // The units that an image starts later are for real hardware, and would take ten seconds of each machine's processor.
+  // The deferred units are for real hardware and cost ten CPU seconds per machine.
   'systemd.mask=farm-later.timer systemd.show_status=error',
 ].join(' ');
 
@@ -43,11 +43,11 @@ export interface LabOptions {
   readonly serve: ServeCommand;
   /** True if the machines are switched on with the lab; the default. */
   readonly powerOn?: boolean;
-  /** True if the lab goes on when the calling process ends; false by default. */
+  /** Whether the lab outlives the caller; false by default. */
   readonly keep?: boolean;
-  /** Ends the lab while it starts. */
+  /** Aborts startup. */
   readonly signal?: AbortSignal | undefined;
-  /** Directory of a saved lab with the same network and machines, which go on from there. */
+  /** A saved lab to resume, with the same network and machines. */
   readonly saved?: string;
   /** Path of the compiled `supervisor.ts`; by default the one beside this file. */
   readonly supervisor?: string;
@@ -63,13 +63,13 @@ export interface Lab {
   readonly serveLog: string;
   /** File with the log of the lab itself. */
   readonly log: string;
-  /** Settles when the lab has ended, whoever ended it. */
+  /** Resolves when the lab exits for any reason. */
   ended(): Promise<void>;
   status(): Promise<LabStatus>;
   power(machine: string, action: PowerAction): Promise<LabStatus>;
-  /** Sends a signal to the server. If the signal ends the server, this settles once it has ended. */
+  /** Signals the server and, for a terminating signal, waits for its exit. */
   killServe(signal: ServeSignal): Promise<LabStatus>;
-  /** Ends the server if it runs, starts it again, and settles when it is ready. */
+  /** Restarts the server and waits until it is ready. */
   restartServe(): Promise<LabStatus>;
   /** Returns the file with everything that the machine's console printed. */
   consoleLog(machine: string): string;
@@ -79,26 +79,23 @@ export interface Lab {
   exec(command: string, args: readonly string[], options?: RunOptions): Promise<Buffer>;
   /** Starts a program inside the lab's namespaces. */
   spawn(command: string, args: readonly string[], stdio?: StdioOptions): ChildProcess;
-  /**
-   * Writes the machines' memory into `directory`, and calls `copy`, which copies the farm. Machines and server stand still meanwhile, and go on after it, also if
-   * something failed. `readSaved` reads what is saved.
-   */
+  /** Pauses the lab, saves its memory into `directory` and calls `copy` to copy the farm. Always resumes afterwards. See `readSaved`. */
   save(directory: string, copy: () => Promise<void>): Promise<void>;
   /** Ends the lab: switches the machines off, closes the server, and leaves nothing but logs. */
   down(): Promise<void>;
 }
 
-/** Time that the supervisor has to end machines and server, in milliseconds; then it hangs, and is killed. */
-const downPatience = 15_000;
-/** Time that the kernel may take to end the processes in the lab, once the supervisor has answered; in milliseconds. */
-const gonePatience = 2000;
+/** After this, the supervisor is considered hung and killed. */
+const shutdownTimeoutMs = 15_000;
+/** Time for the lab's processes to exit once the supervisor has replied. */
+const exitTimeoutMs = 2000;
 function readPlan(directory: string): LabPlan {
   try {
     return parsePlan(readFileSync(planFile(directory), 'utf8'));
   } catch (error) {
     throw new FarmError(
       'lab.damaged',
-      `${planFile(directory)} cannot be read: ${sentence(error)}`,
+      `${planFile(directory)} cannot be read: ${errorMessage(error)}`,
       'a lab runs there: end it with kill, see pid.json beside it',
       error,
     );
@@ -110,27 +107,27 @@ function tidy(directory: string): void {
   rmSync(processFile(directory), { force: true });
 }
 
-async function watchEnd(lab: LabProcess, socket: string): Promise<void> {
+async function watchExit(lab: LabProcess, socket: string): Promise<void> {
   await new Promise<void>((settle) => {
-    const connection = connect(socket); // only the lab's end closes this connection
+    const connection = connect(socket); // closes only when the lab exits
     connection.on('error', () => {}); // followed by close
     connection.on('close', () => settle());
     connection.resume();
   });
-  await waitForEnd(lab, Number.POSITIVE_INFINITY);
+  await waitForLabExit(lab, Number.POSITIVE_INFINITY);
 }
 
 async function save(socket: string, directory: string, copy: () => Promise<void>): Promise<void> {
-  let held: Socket | undefined; // the lab goes on when this connection closes, whatever happens to this process
+  let held: Socket | undefined; // the lab resumes when this closes, even if this process dies
   const hold = (connection: Socket) => {
     held = connection;
   };
   try {
-    await ask(socket, { do: 'save', directory }, hold);
+    await sendLabRequest(socket, { do: 'save', directory }, hold);
     try {
       await copy();
     } finally {
-      await ask(socket, { do: 'go-on' });
+      await sendLabRequest(socket, { do: 'go-on' });
     }
   } finally {
     held?.end();
@@ -138,12 +135,12 @@ async function save(socket: string, directory: string, copy: () => Promise<void>
 }
 
 async function bringDown(lab: LabProcess, plan: LabPlan): Promise<void> {
-  const late = delay(downPatience, undefined, { ref: false });
-  // The answer does not matter, but that the process ends.
-  await Promise.race([ask(controlSocket(plan.sockets), { do: 'down' }).catch(() => {}), late]);
-  if (!(await waitForEnd(lab, gonePatience)) && alive(lab)) {
+  const late = delay(shutdownTimeoutMs, undefined, { ref: false });
+  // Only the exit matters, not the reply.
+  await Promise.race([sendLabRequest(controlSocket(plan.sockets), { do: 'down' }).catch(() => {}), late]);
+  if (!(await waitForLabExit(lab, exitTimeoutMs)) && alive(lab)) {
     process.kill(lab.pid, 'SIGKILL');
-    await waitForEnd(lab, downPatience);
+    await waitForLabExit(lab, shutdownTimeoutMs);
   }
   tidy(plan.directory);
 }
@@ -158,11 +155,11 @@ function attach(lab: LabProcess, plan: LabPlan): Lab {
     machines: plan.machines.map((machine) => machine.name),
     serveLog: serveLog(directory),
     log: labLog(directory),
-    ended: () => watchEnd(lab, socket),
-    status: () => ask(socket, { do: 'status' }),
-    power: (machine, action) => ask(socket, { do: 'power', machine, action }),
-    killServe: (signal) => ask(socket, { do: 'kill-serve', signal }),
-    restartServe: () => ask(socket, { do: 'restart-serve' }),
+    ended: () => watchExit(lab, socket),
+    status: () => sendLabRequest(socket, { do: 'status' }),
+    power: (machine, action) => sendLabRequest(socket, { do: 'power', machine, action }),
+    killServe: (signal) => sendLabRequest(socket, { do: 'kill-serve', signal }),
+    restartServe: () => sendLabRequest(socket, { do: 'restart-serve' }),
     consoleLog: (machine) => consoleLog(directory, machine),
     consoleSocket: (machine) => machineSockets(plan.sockets, machine).serial,
     exec: (command, args, options = {}) => run(...enterCommand(pid, resolve(options.cwd ?? '.'), command, args), options),
@@ -207,12 +204,12 @@ function firstReport(child: ChildProcess, directory: string): Promise<Reply> {
   });
 }
 
-/** Copies the UEFI variables of a machine: the saved ones, or those of a machine that was never switched on. */
+/** Copies a machine's saved or pristine UEFI variables. */
 function copyVariables(machine: string, saved: string | undefined, directory: string): void {
   try {
     copyFileSync(saved === undefined ? ovmfVariables : variablesFile(saved, machine), variablesFile(directory, machine));
   } catch (error) {
-    throw new FarmError('lab.firmware', `the UEFI firmware cannot be copied: ${sentence(error)}`, 'apt-get install ovmf', error);
+    throw new FarmError('lab.firmware', `the UEFI firmware cannot be copied: ${errorMessage(error)}`, 'apt-get install ovmf', error);
   }
 }
 
@@ -221,7 +218,7 @@ export async function startLab(options: LabOptions): Promise<Lab> {
   const directory = resolve(options.directory);
   const saved = options.saved === undefined ? undefined : resolve(options.saved);
   const machines = planMachines(options.machines);
-  networkCommands(options.network, machines.length); // refuses a bad interface name here, where the caller can be told
+  networkCommands(options.network, machines.length); // validates the interface name early
   const unshare = await requireNamespaces(machines.map((machine) => machine.card));
   if (findLab(directory) !== undefined) {
     throw new FarmError('lab.running', `a lab runs in ${directory} already`, 'end it with: farm lab down');
@@ -247,8 +244,7 @@ export async function startLab(options: LabOptions): Promise<Lab> {
   for (const { name, firmware } of machines) if (firmware !== 'bios') copyVariables(name, saved, directory);
   const supervisor = options.supervisor ?? fileURLToPath(new URL('../lab/supervisor.js', import.meta.url));
   const logFile = openSync(labLog(directory), 'w', 0o600);
-  // The shell is pid 1: it collects orphans, which Node does not, and ends with the supervisor; the kernel then kills the rest (pid_namespaces(7)). The lab
-  // needs a /sys of its own, because the host's shows the host's network cards only (network_namespaces(7)).
+  // The shell is pid 1: it reaps orphans, unlike Node, and exits with the supervisor, killing the rest (pid_namespaces(7)). /sys is remounted to show the lab's NICs (network_namespaces(7)).
   const child = spawn(
     'unshare',
     [...unshare, 'sh', '-c', /* sh */ 'mount -t sysfs sysfs /sys; "$@"; exit "$?"', 'sh', process.execPath, supervisor, planFile(directory)],
@@ -276,13 +272,13 @@ export async function startLab(options: LabOptions): Promise<Lab> {
     await abandon(child);
     tidy(directory);
     if (options.signal?.aborted === true) throw new FarmError('lab.aborted', 'the lab was ended while it started', undefined, error);
-    throw error instanceof FarmError ? error : new FarmError('lab.failed', sentence(error), undefined, error);
+    throw error instanceof FarmError ? error : new FarmError('lab.failed', errorMessage(error), undefined, error);
   } finally {
     options.signal?.removeEventListener('abort', abort);
   }
 }
 
-/** Lets the caller end while the lab runs. Without `keep`, the pipe to the supervisor closes then, which ends the lab. */
+/** Lets the caller exit. Without `keep`, that closes the supervisor's pipe and stops the lab. */
 function release(child: ChildProcess, keep: boolean): void {
   child.unref();
   const lifeline: unknown = child.stdin;
@@ -290,12 +286,12 @@ function release(child: ChildProcess, keep: boolean): void {
   else if (typeof lifeline === 'object' && lifeline !== null && 'unref' in lifeline && typeof lifeline.unref === 'function') lifeline.unref();
 }
 
-/** Closes the pipe to the supervisor and waits until the lab is gone; kills the lab if it does not go. */
+/** Closes the supervisor's pipe and waits for the exit, killing the lab on timeout. */
 async function abandon(child: ChildProcess): Promise<void> {
   if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
   const ended = new Promise<void>((settle) => child.on('exit', () => settle()));
   child.stdin?.destroy();
-  const timer = setTimeout(() => child.kill('SIGKILL'), downPatience);
+  const timer = setTimeout(() => child.kill('SIGKILL'), shutdownTimeoutMs);
   await ended;
   clearTimeout(timer);
 }

@@ -1,8 +1,8 @@
 // Splits a stream into lines of text.
 import { StringDecoder } from 'node:string_decoder';
 
-/** Characters of a line, more than QEMU, the log or the control socket write; a longer line is handed over in pieces. */
-const longestLine = 1 << 20;
+/** Longer lines are split. QEMU, the log and the control socket stay below this. */
+const maxLineLength = 1 << 20;
 
 /** Returns a function that takes chunks, and calls `onLine` for each whole line, without its end. */
 export function lineSplitter(onLine: (line: string) => void): (chunk: Uint8Array) => void {
@@ -12,7 +12,7 @@ export function lineSplitter(onLine: (line: string) => void): (chunk: Uint8Array
     const lines = (partial + decoder.write(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength))).split('\n');
     partial = lines.pop() ?? '';
     for (const line of lines) onLine(line.endsWith('\r') ? line.slice(0, -1) : line);
-    if (partial.length > longestLine) {
+    if (partial.length > maxLineLength) {
       onLine(partial);
       partial = '';
     }

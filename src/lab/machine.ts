@@ -13,8 +13,8 @@ import { qemuArguments } from './qemu.ts';
 import type { Qmp } from './qmp.ts';
 import { openQmp } from './qmp.ts';
 
-/** Time that QEMU has to quit, in milliseconds: a machine without a disk has nothing to save. */
-const gracePeriod = 3000;
+/** Short, since a diskless machine has nothing to save. */
+const quitTimeoutMs = 3000;
 
 interface Running {
   readonly child: ChildProcess;
@@ -34,7 +34,7 @@ export class Machine {
   private readonly log: Log;
   private running: Running | undefined;
   private since = Date.now();
-  private why: string | undefined;
+  private exitReason: string | undefined;
 
   constructor(plan: MachinePlan, tap: string, paths: MachinePaths, log: Log) {
     this.plan = plan;
@@ -46,11 +46,11 @@ export class Machine {
   status(): MachineStatus {
     const { name, mac } = this.plan;
     const state = this.running === undefined ? 'stopped' : 'running';
-    const ended = this.why === undefined ? {} : { ended: this.why };
+    const ended = this.exitReason === undefined ? {} : { ended: this.exitReason };
     return { name, mac, state, since: this.since, log: this.paths.log, serial: this.paths.serial, monitor: this.paths.monitor, ...ended };
   }
 
-  /** Carries out `action`; `on` changes nothing if the machine is on already, nor does `off` if it is off. */
+  /** `on` and `off` are idempotent. */
   async power(action: PowerAction): Promise<void> {
     if (action === 'on') return this.on();
     if (action === 'off') return this.off();
@@ -60,15 +60,14 @@ export class Machine {
     await this.running.qmp.execute(action === 'reset' ? 'system_reset' : 'system_powerdown');
   }
 
-  /** Stops the machine's processors and clock, as if no time passed. Returns true if it was running. */
+  /** Pauses the machine's CPUs and clock. Returns true if it was running. */
   async stop(): Promise<boolean> {
     if (this.running === undefined) return false;
     await this.running.qmp.execute('stop');
     return true;
   }
 
-  /** Lets a stopped machine go on. */
-  async goOn(): Promise<void> {
+  async resume(): Promise<void> {
     await this.running?.qmp.execute('cont');
   }
 
@@ -79,11 +78,11 @@ export class Machine {
     return qemuVersion(this.running.qmp);
   }
 
-  /** Switches the machine on with the memory in `file`, which a QEMU of `version` has written. It stays stopped. Throws `FarmError` `lab.memory`. */
+  /** Starts the machine paused, from memory saved by QEMU `version`. Throws `FarmError` `lab.memory`. */
   async load(file: string, version: string): Promise<void> {
     await this.on(['-incoming', 'defer']);
     const { running } = this;
-    if (running === undefined) throw new FarmError('lab.qemu', `${this.plan.name} ended as soon as it was started: ${this.why}`);
+    if (running === undefined) throw new FarmError('lab.qemu', `${this.plan.name} ended as soon as it was started: ${this.exitReason}`);
     const own = await qemuVersion(running.qmp);
     if (own !== version) {
       throw new FarmError('lab.memory', `the lab was saved by QEMU ${version}, and this is QEMU ${own}`, 'save it again, or resume it where it was saved');
@@ -95,19 +94,19 @@ export class Machine {
     if (this.running !== undefined) return;
     const args = [...qemuArguments(this.plan, this.tap, this.paths), ...more];
     const child = spawn('qemu-system-x86_64', args, { stdio: ['pipe', 'pipe', 'pipe'] });
-    const complaints: string[] = [];
-    const complain = lineSplitter((line) => {
-      complaints.push(line);
+    const stderrLines: string[] = [];
+    const onStderr = lineSplitter((line) => {
+      stderrLines.push(line);
       this.log('warn', 'machine.qemu', { line });
     });
-    child.stderr.on('data', complain);
+    child.stderr.on('data', onStderr);
     const ended = new Promise<{ how: string; isClean: boolean }>((resolve) => {
       child.on('error', (error) => resolve({ how: error.message, isClean: false }));
       child.on('close', (code, signal) => resolve({ how: signal ?? `status ${code}`, isClean: code === 0 }));
     }).then(({ how, isClean }) => {
       this.running = undefined;
       this.since = Date.now();
-      this.why = isClean ? undefined : [how, ...complaints.slice(-2)].join(': ');
+      this.exitReason = isClean ? undefined : [how, ...stderrLines.slice(-2)].join(': ');
       this.log('info', 'machine.stopped', { how });
     });
     try {
@@ -116,18 +115,18 @@ export class Machine {
     } catch (error) {
       child.kill('SIGKILL');
       await ended;
-      throw new FarmError('lab.qemu', `${this.plan.name} did not start: ${complaints.join(' ') || (this.why ?? 'QEMU said nothing')}`, undefined, error);
+      throw new FarmError('lab.qemu', `${this.plan.name} did not start: ${stderrLines.join(' ') || (this.exitReason ?? 'QEMU said nothing')}`, undefined, error);
     }
     this.since = Date.now();
-    this.why = undefined;
+    this.exitReason = undefined;
     this.log('info', 'machine.started', { pid: child.pid, mac: this.plan.mac });
   }
 
   private async off(): Promise<void> {
     const running = this.running;
     if (running === undefined) return;
-    const timer = setTimeout(() => running.child.kill('SIGKILL'), gracePeriod);
-    running.qmp.execute('quit').catch(() => {}); // QEMU may end before its answer is out, so `ended` is what counts
+    const timer = setTimeout(() => running.child.kill('SIGKILL'), quitTimeoutMs);
+    running.qmp.execute('quit').catch(() => {}); // QEMU may exit before replying
     await running.ended;
     clearTimeout(timer);
   }

@@ -1,11 +1,10 @@
-// Makes the namespaces that a lab lives in (unshare(1), nsenter(1)).
-// Nothing in a lab reaches the host's network, and everything in it ends with its first process.
+// Creates and enters a lab's namespaces (unshare(1), nsenter(1)). A lab is isolated from the host network and dies with its first process.
 import { existsSync, readlinkSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FarmError, sentence, systemCode } from '../base/errors.ts';
+import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
 import { isInstalled, run } from '../base/processes.ts';
-import type { Card } from './lab-plan.ts';
+import type { NicModel } from './lab-plan.ts';
 
 const tunDevice = '/dev/net/tun';
 
@@ -17,9 +16,9 @@ const programs = [
   ['qemu-system-x86_64', 'qemu-system-x86'],
 ] as const;
 
-/** Directories in which distributions put the boot ROMs of QEMU's network cards (`qemu-system-x86_64 -L help`). */
+/** Where distributions install QEMU's NIC ROMs (`qemu-system-x86_64 -L help`). */
 const romDirectories = ['/usr/lib/ipxe/qemu', '/usr/share/qemu', '/usr/share/ipxe/qemu', '/usr/share/ipxe', '/usr/local/share/qemu'];
-const roms: Readonly<Record<Card, string>> = { e1000: 'efi-e1000.rom', 'virtio-net-pci': 'efi-virtio.rom' };
+const roms: Readonly<Record<NicModel, string>> = { e1000: 'efi-e1000.rom', 'virtio-net-pci': 'efi-virtio.rom' };
 
 async function requireTun(): Promise<void> {
   try {
@@ -28,21 +27,18 @@ async function requireTun(): Promise<void> {
     if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ENODEV' || systemCode(error) === 'ENXIO') {
       throw new FarmError('lab.tun', `this kernel has no ${tunDevice}`, 'as root: modprobe tun (in a container: start it with --device /dev/net/tun)', error);
     }
-    throw new FarmError('lab.tun', `${tunDevice} cannot be opened: ${sentence(error)}`, `as root: chmod 666 ${tunDevice}, or run the lab as root`, error);
+    throw new FarmError('lab.tun', `${tunDevice} cannot be opened: ${errorMessage(error)}`, `as root: chmod 666 ${tunDevice}, or run the lab as root`, error);
   }
 }
 
 const common = ['--net', '--pid', '--mount', '--mount-proc', '--fork', '--kill-child'];
 
-/**
- * Finds arguments of unshare(1) that work on this machine: those of root, or else of a user namespace. Throws `FarmError` with one sentence about what this
- * machine lacks.
- */
-export async function requireNamespaces(cards: readonly Card[]): Promise<readonly string[]> {
+/** Finds working unshare(1) arguments, as root or with a user namespace. Throws `FarmError` naming what is missing. */
+export async function requireNamespaces(nics: readonly NicModel[]): Promise<readonly string[]> {
   if (process.platform !== 'linux') throw new FarmError('lab.platform', 'the lab needs Linux', 'run it on the server of the farm, or in a virtual machine');
   const packages = new Set<string>(programs.filter(([program]) => !isInstalled(program)).map(([, from]) => from));
   const missing = programs.filter(([program]) => !isInstalled(program)).map(([program]) => program as string);
-  for (const rom of new Set(cards.map((card) => roms[card]))) {
+  for (const rom of new Set(nics.map((nic) => roms[nic]))) {
     if (romDirectories.some((directory) => existsSync(join(directory, rom)))) continue;
     missing.push(`${rom} (the network card's boot ROM)`);
     packages.add('ipxe-qemu');
@@ -63,7 +59,7 @@ export async function requireNamespaces(cards: readonly Card[]): Promise<readonl
   }
   throw new FarmError(
     'lab.namespaces',
-    `this machine does not let the lab have a network of its own: ${sentence(reason).replace(/\s+/g, ' ')}`,
+    `this machine does not let the lab have a network of its own: ${errorMessage(reason).replace(/\s+/g, ' ')}`,
     'run it as root, or as root allow it: sysctl -w kernel.unprivileged_userns_clone=1 kernel.apparmor_restrict_unprivileged_userns=0 (whichever exists)',
     reason,
   );
@@ -80,7 +76,7 @@ export function enterCommand(pid: number, directory: string, command: string, ar
   return ['nsenter', [...networkOptions(pid), ...rest, '--', 'sh', '-c', /* sh */ 'cd "$0" && exec "$@"', directory, command, ...args]];
 }
 
-/** Returns the options of nsenter(1) for the lab's network alone. nsenter then becomes the program, so that signals reach it. */
+/** Returns nsenter(1) options for the network only. nsenter then execs the program, so signals reach it. */
 export function networkOptions(pid: number): readonly string[] {
   const namespaces = `/proc/${pid}/ns`;
   const foreign = readlinkSync(`${namespaces}/user`) !== readlinkSync('/proc/self/ns/user');

@@ -8,10 +8,7 @@ export function tapName(index: number): string {
   return `labtap${index}`;
 }
 
-/**
- * Returns the commands for `ip -batch` in a fresh network namespace. The bridge gets a MAC address of its own: otherwise it takes that of its lowest port,
- * which changes as taps come, and machines that are booting lose the server until their ARP entry expires.
- */
+/** Returns `ip -batch` commands for a new network namespace. The bridge needs a fixed MAC address: by default it changes as taps are added, leaving booting machines with stale ARP entries. */
 export function networkCommands(network: LabNetwork, machines: number): string[] {
   const { interface: bridge, address } = network;
   // IFNAMSIZ is 16 with its final NUL; the kernel refuses "/", ":" and blanks in a name (dev_valid_name).

@@ -1,16 +1,15 @@
-// Stops all processes of a group at one moment, so that the files which they write can be copied.
+// Freezes a process group so that its files can be copied consistently.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { unlessGone } from '../base/errors.ts';
 
-/** Pause between two looks whether all processes stand still, in milliseconds. */
-const lookInterval = 5;
+const pollIntervalMs = 5;
 
-/** Stops the process group `group`, and settles when none of its threads runs any more: one in a system call ends that first. SIGCONT lets them go on. */
+/** Sends SIGSTOP and waits until every thread has left its system call and stopped. SIGCONT resumes them. */
 export async function stopGroup(group: number): Promise<void> {
   process.kill(-group, 'SIGSTOP');
-  while (runs(group)) await delay(lookInterval);
+  while (runs(group)) await delay(pollIntervalMs);
 }
 
 function runs(group: number): boolean {

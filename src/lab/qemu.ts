@@ -1,7 +1,7 @@
 // Builds the QEMU command line of one diskless PC (qemu(1)), with BIOS or UEFI.
 import type { Accelerator, MachinePlan } from './lab-plan.ts';
 
-/** Files of Debian's package ovmf: EDK2's firmware, and the variables of a machine that was never switched on. */
+/** EDK2 firmware and pristine variables from Debian's ovmf package. */
 const ovmfCode = '/usr/share/OVMF/OVMF_CODE_4M.fd';
 export const ovmfVariables = '/usr/share/OVMF/OVMF_VARS_4M.fd';
 
@@ -18,17 +18,14 @@ export interface QemuPaths {
   readonly variables: string;
 }
 
-/**
- * The emulated processor. Distributions that want x86-64-v2 (RHEL 9 and its kin) do not start on the default qemu64. Features that are slow in emulation are
- * off: copying memory byte by byte (erms, fsrm), a fifth level of page tables, and checks at accesses to memory.
- */
-export const labProcessor = 'max,erms=off,fsrm=off,la57=off,mpx=off,smap=off,smep=off,pku=off';
+/** The default qemu64 cannot boot x86-64-v2 distributions such as RHEL 9. Features that emulate slowly are off: bytewise copies (erms, fsrm), 5-level paging and memory access checks. */
+export const labCpuModel = 'max,erms=off,fsrm=off,la57=off,mpx=off,smap=off,smep=off,pku=off';
 
-/** Time that a PC waits after it found nothing to boot, in milliseconds: long enough to read why. */
-const retryDelay = 5000;
+/** Long enough to read why booting failed. */
+const rebootDelayMs = 5000;
 
 /** Escapes commas, which end a value in QEMU's option syntax. */
-function value(text: string): string {
+function escapeOption(text: string): string {
   return text.replaceAll(',', ',,');
 }
 
@@ -38,23 +35,23 @@ function value(text: string): string {
  */
 export function qemuArguments(machine: MachinePlan, tap: string, paths: QemuPaths): string[] {
   return [
-    ['-name', value(machine.name)],
-    ['-uuid', `00000000-0000-4000-8000-${machine.mac.replaceAll(':', '')}`], // DHCP option 97 tells the server this UUID, which has to differ from machine to machine, as a real PC's does
+    ['-name', escapeOption(machine.name)],
+    ['-uuid', `00000000-0000-4000-8000-${machine.mac.replaceAll(':', '')}`], // sent as DHCP option 97, so it must be unique
     ...firmware(machine, paths),
     ['-accel', acceleratorOption(machine.accelerator ?? 'tcg', machine.cpus)],
-    ['-cpu', machine.processor ?? labProcessor],
+    ['-cpu', machine.processor ?? labCpuModel],
     ['-smp', String(machine.cpus)],
     ['-m', String(machine.memoryMiB)],
     ['-nodefaults', '-no-user-config'],
     ['-display', 'none'],
-    machine.screen ? ['-device', 'VGA', '-device', 'qemu-xhci', '-device', 'usb-tablet', '-vnc', `unix:${value(paths.screen)}`] : [],
+    machine.screen ? ['-device', 'VGA', '-device', 'qemu-xhci', '-device', 'usb-tablet', '-vnc', `unix:${escapeOption(paths.screen)}`] : [],
     ['-netdev', `tap,id=net0,ifname=${tap},script=no,downscript=no`],
     ['-device', `${machine.card},netdev=net0,mac=${machine.mac}${rom(machine)}`],
-    ['-chardev', `socket,id=console,path=${value(paths.serial)},server=on,wait=off,logfile=${value(paths.log)},logappend=on`],
+    ['-chardev', `socket,id=console,path=${escapeOption(paths.serial)},server=on,wait=off,logfile=${escapeOption(paths.log)},logappend=on`],
     ['-serial', 'chardev:console'],
     ['-chardev', 'stdio,id=control,signal=off'],
     ['-mon', 'chardev=control,mode=control'],
-    ['-qmp', `unix:${value(paths.monitor)},server=on,wait=off`],
+    ['-qmp', `unix:${escapeOption(paths.monitor)},server=on,wait=off`],
   ].flat();
 }
 
@@ -68,19 +65,19 @@ function firmware(machine: MachinePlan, paths: QemuPaths): string[][] {
   if (machine.firmware === 'bios') {
     return [
       ['-machine', 'pc,graphics=off'],
-      ['-boot', `n,reboot-timeout=${retryDelay}`],
+      ['-boot', `n,reboot-timeout=${rebootDelayMs}`],
     ];
   }
   return [
     ['-machine', 'q35,graphics=off'],
     ['-drive', `if=pflash,unit=0,format=raw,readonly=on,file=${ovmfCode}`],
-    ['-drive', `if=pflash,unit=1,format=raw,file=${value(paths.variables)}`],
-    // EDK2 comes to HTTP boot after two minutes of PXE over IPv4 and IPv6 that nobody answers (OvmfPkg/Library/PxeBcPcdProducerLib).
+    ['-drive', `if=pflash,unit=1,format=raw,file=${escapeOption(paths.variables)}`],
+    // EDK2 would first try PXE over IPv4 and IPv6 for two minutes (OvmfPkg/Library/PxeBcPcdProducerLib).
     ...(machine.firmware === 'uefi-http' ? ['IPv4PXESupport', 'IPv6PXESupport'].map((name) => ['-fw_cfg', `name=opt/org.tianocore/${name},string=n`]) : []),
   ];
 }
 
 function rom({ firmware, rom }: MachinePlan): string {
   const index = firmware === 'bios' ? '' : ',bootindex=1'; // otherwise EDK2 would go to its shell after a failed boot
-  return rom === 'card' ? index : `${index},romfile=${rom === 'none' ? '' : value(rom)}`;
+  return rom === 'card' ? index : `${index},romfile=${rom === 'none' ? '' : escapeOption(rom)}`;
 }

@@ -1,4 +1,4 @@
-// A client of the QEMU Machine Protocol (docs/interop/qmp-spec): one JSON object a line, replies told apart by their id.
+// QEMU Machine Protocol client (docs/interop/qmp-spec): JSON lines, with replies matched by id.
 import type { Readable, Writable } from 'node:stream';
 import { FarmError } from '../base/errors.ts';
 import { lineSplitter } from './line-splitter.ts';

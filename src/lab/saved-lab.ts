@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import * as z from 'zod';
-import { FarmError, sentence, systemCode } from '../base/errors.ts';
+import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
 import { readJson } from '../base/fields.ts';
 import { savedFile } from './lab-files.ts';
 import { type LabNetwork, type MachinePlan, machineSchema, networkSchema } from './lab-plan.ts';
@@ -27,7 +27,7 @@ const savedSchema: z.ZodType<SavedLab> = z.object({
   hardware: z.string(),
 });
 
-/** Returns QEMU's arguments for these machines, without paths. A farm that builds machines otherwise cannot use the memory of these. */
+/** Returns QEMU's arguments without paths. Saved memory is usable only if these match. */
 export function hardwareOf(machines: readonly MachinePlan[]): string {
   const paths = { serial: '', log: '', monitor: '', screen: '', variables: '' };
   return machines.map((machine) => qemuArguments(machine, '', paths).join(' ')).join('\n');
@@ -37,7 +37,7 @@ export function writeSaved(directory: string, saved: SavedLab): void {
   writeFileSync(savedFile(directory), `${JSON.stringify(saved, undefined, 2)}\n`);
 }
 
-/** Reads the description of the saved lab in `directory`. Throws `FarmError` `lab.saved`, or `lab.memory` if this farm builds other machines. */
+/** Throws `FarmError` `lab.saved`, or `lab.memory` if the emulated hardware differs. */
 export function readSaved(directory: string): SavedLab {
   const saved = parseSaved(directory);
   if (saved.hardware === hardwareOf(saved.machines)) return saved;
@@ -49,7 +49,7 @@ function parseSaved(directory: string): SavedLab {
   try {
     return readJson(readFileSync(path, 'utf8'), (value) => savedSchema.parse(value));
   } catch (error) {
-    const why = systemCode(error) === undefined ? `${path} is damaged` : sentence(error);
+    const why = systemCode(error) === undefined ? `${path} is damaged` : errorMessage(error);
     throw new FarmError('lab.saved', `there is no saved lab in ${directory}: ${why}`, 'name a directory that farm lab save has made', error);
   }
 }

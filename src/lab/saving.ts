@@ -1,6 +1,6 @@
-// Saves the machines of a running lab at one moment, and starts machines from what was saved.
+// Takes a consistent snapshot of a running lab, and resumes from one.
 import { copyFileSync } from 'node:fs';
-import { FarmError, sentence } from '../base/errors.ts';
+import { FarmError, errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { memoryFile, variablesFile } from './lab-files.ts';
 import type { LabPlan } from './lab-plan.ts';
@@ -8,14 +8,14 @@ import type { Machine } from './machine.ts';
 import { hardwareOf, readSaved, writeSaved } from './saved-lab.ts';
 import type { ServeProcess } from './serve-process.ts';
 
-export class Saving {
+export class LabSaver {
   private readonly plan: LabPlan;
   private readonly machines: readonly Machine[];
   private readonly serve: ServeProcess;
   private readonly log: Log;
-  /** Settles when everything is saved that is saved here. Undefined while the lab runs. */
+  /** The current save; undefined while the lab runs. */
   private saving: Promise<void> | undefined;
-  private goingOn: Promise<void> | undefined;
+  private unpausing: Promise<void> | undefined;
   private stopped: readonly Machine[] = [];
 
   constructor(plan: LabPlan, machines: readonly Machine[], serve: ServeProcess, log: Log) {
@@ -25,23 +25,20 @@ export class Saving {
     this.log = log;
   }
 
-  /** Throws `FarmError` `lab.saving` while the lab stands still. */
-  refuseOthers(): void {
+  /** Throws `FarmError` `lab.saving` while the lab is paused. */
+  assertNotSaving(): void {
     if (this.saving !== undefined) throw new FarmError('lab.saving', 'the lab is being saved', 'try again in a moment');
   }
 
-  /**
-   * Stops machines and server, and writes the machines' memory into `directory`. The lab stands still then until `goOn`, or until `gone` settles: whoever saves
-   * has gone. Throws `FarmError` `lab.save`.
-   */
-  save(directory: string, gone: Promise<unknown>): Promise<void> {
-    this.refuseOthers();
+  /** Pauses machines and server and saves memory into `directory`. The lab stays paused until `unpause` or `clientGone`. Throws `FarmError` `lab.save`. */
+  save(directory: string, clientGone: Promise<unknown>): Promise<void> {
+    this.assertNotSaving();
     const saving = this.write(directory);
     this.saving = saving;
-    // A connection may close after the next save has begun, for which the lab has to stand still.
-    gone.then(() => (this.saving === saving ? this.goOn() : undefined)).catch((error: unknown) => this.log('error', 'lab.failed', { reason: sentence(error) }));
+    // A late disconnect must not unpause a newer save.
+    clientGone.then(() => (this.saving === saving ? this.unpause() : undefined)).catch((error: unknown) => this.log('error', 'lab.failed', { reason: errorMessage(error) }));
     return this.saving.catch(async (error: unknown) => {
-      await this.goOn();
+      await this.unpause();
       throw error;
     });
   }
@@ -59,28 +56,28 @@ export class Saving {
     writeSaved(directory, { network, machines, on: this.stopped.map(({ plan }) => plan.name), qemu: await versions[0], hardware: hardwareOf(machines) });
   }
 
-  /** Lets the server and the machines go on that `save` has stopped. */
-  goOn(): Promise<void> {
+  /** Resumes the server and machines paused by `save`. */
+  unpause(): Promise<void> {
     if (this.saving === undefined) return Promise.resolve();
-    this.goingOn ??= this.wake(this.saving);
-    return this.goingOn;
+    this.unpausing ??= this.wake(this.saving);
+    return this.unpausing;
   }
 
   private async wake(saving: Promise<void>): Promise<void> {
     await saving.catch(() => {}); // `save` reports it
-    this.serve.goOn();
-    await Promise.all(this.stopped.map((machine) => machine.goOn()));
+    this.serve.resume();
+    await Promise.all(this.stopped.map((machine) => machine.resume()));
     this.saving = undefined;
-    this.goingOn = undefined;
+    this.unpausing = undefined;
     this.log('info', 'lab.saved');
   }
 
-  /** Starts the server, and the machines with the memory that the lab saved in `directory` has of them, all at one moment. */
+  /** Starts the server, loads the saved machines and resumes them together. */
   async resume(directory: string): Promise<void> {
     const { on, qemu = '' } = readSaved(directory);
     const machines = this.machines.filter(({ plan }) => on.includes(plan.name));
     const ends = await Promise.allSettled([this.serve.start(), ...machines.map((machine) => machine.load(memoryFile(directory, machine.plan.name), qemu))]);
     for (const end of ends) if (end.status === 'rejected') throw end.reason;
-    await Promise.all(machines.map((machine) => machine.goOn()));
+    await Promise.all(machines.map((machine) => machine.resume()));
   }
 }

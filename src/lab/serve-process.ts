@@ -1,4 +1,4 @@
-// Runs the farm's server inside the lab: starts it, waits until it is ready, ends it, and starts it again.
+// Starts, stops and restarts `farm serve` inside the lab.
 
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
@@ -12,10 +12,10 @@ import { stopGroup } from './process-group.ts';
 
 /** Event of `farm serve --log-format json` that means that every socket is bound. */
 const readyEvent = 'serve.ready';
-/** Time that the server may take until it is ready, in milliseconds: it may have to read a large image first. */
-const readyPatience = 120_000;
-/** Time that the server may take to close its journals before it is killed, in milliseconds. */
-const gracePeriod = 5000;
+/** The server may have to read a large image first. */
+const readyTimeoutMs = 120_000;
+/** Time to close journals before being killed. */
+const shutdownTimeoutMs = 5000;
 /** Lines of the server's log that are quoted if it ends before it is ready. */
 const quotedLines = 6;
 
@@ -93,7 +93,7 @@ export class ServeProcess {
       }
       const refuse = (what: string) =>
         reject(new FarmError('lab.serve', `the server ${what}${recent.map((line) => `\n  ${line}`).join('')}`, `its log: ${this.logPath}`));
-      const timer = setTimeout(() => refuse(`was not ready after ${readyPatience / 1000} seconds`), readyPatience);
+      const timer = setTimeout(() => refuse(`was not ready after ${readyTimeoutMs / 1000} seconds`), readyTimeoutMs);
       void ended.then((why) => refuse(`ended before it was ready (${why})`));
       void ended.then(() => clearTimeout(timer));
     });
@@ -113,18 +113,18 @@ export class ServeProcess {
     if (running === undefined) return;
     running.child.kill(signal);
     if (signal !== 'SIGTERM' && signal !== 'SIGINT' && signal !== 'SIGKILL') return;
-    const timer = setTimeout(() => running.child.kill('SIGKILL'), gracePeriod);
+    const timer = setTimeout(() => running.child.kill('SIGKILL'), shutdownTimeoutMs);
     await running.ended;
     clearTimeout(timer);
   }
 
-  /** Stops the server with the processes that it has started, as if no time passed, until `goOn`. */
+  /** Freezes the server's process group until `resume`. */
   async stop(): Promise<void> {
     const group = this.running?.child.pid;
     if (group !== undefined) await stopGroup(group);
   }
 
-  goOn(): void {
+  resume(): void {
     const group = this.running?.child.pid;
     if (group !== undefined) process.kill(-group, 'SIGCONT');
   }

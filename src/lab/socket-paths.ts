@@ -1,10 +1,9 @@
-// Finds a place for a lab's unix sockets whose paths are short enough.
-// A socket's path has 108 bytes with its final NUL (unix(7)), and a farm's directory may be longer than that.
+// Places a lab's unix sockets within the 108-byte path limit (including NUL, unix(7)), which a farm directory may exceed.
 import { lstatSync, mkdirSync, mkdtempSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemCode } from '../base/errors.ts';
 
-const longestPath = 107;
+const maxSocketPathBytes = 107;
 const linkName = 'sockets';
 
 export interface MachineSockets {
@@ -30,13 +29,10 @@ export function controlSocket(sockets: string): string {
 
 function fits(directory: string, machines: readonly string[]): boolean {
   const paths = [controlSocket(directory), ...machines.map((name) => machineSockets(directory, name).serial)];
-  return paths.every((path) => Buffer.byteLength(path) <= longestPath);
+  return paths.every((path) => Buffer.byteLength(path) <= maxSocketPathBytes);
 }
 
-/**
- * Makes the directory for the sockets of a lab in `directory` and returns its path: `sockets` there if the paths fit, or else a new directory under `runtime`
- * (XDG_RUNTIME_DIR) or /tmp, to which `sockets` is a link. Only its owner may enter, because a serial console is a root shell.
- */
+/** Creates `directory`/sockets or, if too long, links it to a new directory under `runtime` (XDG_RUNTIME_DIR) or /tmp. Owner-only, because a serial console is a root shell. */
 export function makeSocketDirectory(directory: string, machines: readonly string[], runtime: string | undefined): string {
   removeSocketDirectory(directory);
   const near = join(directory, linkName);

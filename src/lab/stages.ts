@@ -1,4 +1,4 @@
-// Shows how far each machine of a booting farm is: on a terminal in place, elsewhere a line for each change.
+// Displays boot progress: in place on a terminal, otherwise one line per change.
 import type { Clock } from '../base/clock.ts';
 
 /** Stages of a boot, in order; `up` is the last. */
@@ -7,11 +7,10 @@ type Stage = (typeof stages)[number];
 
 export interface MachineStage {
   readonly name: string;
-  /** The stage that the machine is in now. */
   readonly stage: Stage;
   /** Time at which the machine was switched on, in milliseconds since the epoch. */
   readonly since: number;
-  /** Time at which the machine was up; its seconds stand still from then on. */
+  /** When the machine came up, which stops its timer. */
   readonly until?: number | undefined;
   /** More about the stage, e.g. a file's name; the text may come from a remote. */
   readonly detail: string;
@@ -65,7 +64,7 @@ export function renderStages(machines: readonly MachineStage[], now: number, wid
   return lines;
 }
 
-/** Returns a line for a log, which only a change of the machine makes necessary. */
+/** Formats a stage change for the log. */
 function changeLine(machine: MachineStage, now: number): string {
   return `${plain(machine.name)}: ${machine.stage}, ${elapsed(machine, now)}${machine.detail === '' ? '' : `, ${plain(machine.detail)}`}`;
 }
@@ -87,8 +86,8 @@ export interface StageView {
   close(): void;
 }
 
-/** Pause between two drawings, in milliseconds: the seconds go on. */
-const drawInterval = 1000;
+/** Keeps the elapsed seconds current. */
+const redrawIntervalMs = 1000;
 
 /** Draws on `out`: in place where it is a terminal, one line for each change of a machine's stage or detail where it is not (logs of CI). */
 export function openStages(out: StageOutput, clock: Clock): StageView {
@@ -99,13 +98,13 @@ function liveView(out: StageOutput, clock: Clock): StageView {
   let machines: readonly MachineStage[] = [];
   let drawn = 0;
   const draw = (above = '') => {
-    // A line in the last column would wrap, and one row too many would scroll: both spoil the way back up.
+    // Avoid the last column and row: wrapping or scrolling would break the redraw.
     const lines = renderStages(machines, clock.now(), (out.columns ?? 80) - 1, (out.rows ?? 24) - 1);
     const back = drawn === 0 ? '' : `\x1b[${drawn}A`;
     out.write(`${back}\x1b[0J${above}${lines.map((line) => `${line}\n`).join('')}`);
     drawn = lines.length;
   };
-  const timer = setInterval(draw, drawInterval, '');
+  const timer = setInterval(draw, redrawIntervalMs, '');
   timer.unref();
   return {
     update(now) {
@@ -121,13 +120,13 @@ function liveView(out: StageOutput, clock: Clock): StageView {
 }
 
 function logView(out: StageOutput, clock: Clock): StageView {
-  const said = new Map<string, string>();
+  const printed = new Map<string, string>();
   return {
     update(machines) {
       for (const machine of machines) {
         const state = `${machine.stage}\0${machine.detail}`;
-        if (said.get(machine.name) === state) continue;
-        said.set(machine.name, state);
+        if (printed.get(machine.name) === state) continue;
+        printed.set(machine.name, state);
         out.write(`${changeLine(machine, clock.now())}\n`);
       }
     },

@@ -1,20 +1,19 @@
-// The process that runs a lab: makes its network, starts server and machines, and answers on the control socket.
-// `startLab` runs this program inside the lab's namespaces.
+// Runs inside the lab's namespaces: sets up the network, starts server and machines, and serves the control socket.
 import { chmodSync, readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { FarmError, sentence } from '../base/errors.ts';
+import { FarmError, errorMessage } from '../base/errors.ts';
 import { openLog } from '../base/log.ts';
 import { run } from '../base/processes.ts';
 import type { LabStatus, Reply, Request } from './control.ts';
-import { longestRequest, requestSchema } from './control.ts';
+import { maxRequestLength, requestSchema } from './control.ts';
 import { consoleLog, serveLog, variablesFile } from './lab-files.ts';
 import { parsePlan } from './lab-plan.ts';
 import { lineSplitter } from './line-splitter.ts';
 import { Machine } from './machine.ts';
 import { networkCommands, tapName } from './network.ts';
-import { Saving } from './saving.ts';
+import { LabSaver } from './saving.ts';
 import { ServeProcess } from './serve-process.ts';
 import { controlSocket, machineSockets } from './socket-paths.ts';
 
@@ -34,7 +33,7 @@ const machines = plan.machines.map((machine, index) => {
   return new Machine(machine, tapName(index), paths, log);
 });
 
-const saving = new Saving(plan, machines, serve, log);
+const saving = new LabSaver(plan, machines, serve, log);
 
 function status(): LabStatus {
   const { address, prefix } = plan.network.address;
@@ -50,7 +49,7 @@ function status(): LabStatus {
 let ending: Promise<void> | undefined;
 
 /** Switches the machines off and lets the server close its files. Every other process in the lab ends with this one. */
-function end(why: string): Promise<void> {
+function shutDown(why: string): Promise<void> {
   ending ??= (async () => {
     phase = 'ending';
     log('info', 'lab.ending', { why });
@@ -65,13 +64,13 @@ async function perform(request: Request, connection: Socket): Promise<void> {
     case 'status':
       return;
     case 'down':
-      return end('asked to');
+      return shutDown('asked to');
     case 'save':
       return saving.save(request.directory, connection.destroyed ? Promise.resolve() : new Promise((resolve) => connection.once('close', resolve)));
     case 'go-on':
-      return saving.goOn();
+      return saving.unpause();
   }
-  saving.refuseOthers();
+  saving.assertNotSaving();
   switch (request.do) {
     case 'kill-serve':
       return serve.kill(request.signal);
@@ -88,30 +87,30 @@ async function perform(request: Request, connection: Socket): Promise<void> {
   }
 }
 
-function refusal(error: unknown): Reply {
-  const told = error instanceof FarmError ? error : new FarmError('lab.failed', sentence(error));
-  return { ok: false, code: told.code, message: told.message, hint: told.hint };
+function errorReply(error: unknown): Reply {
+  const farmError = error instanceof FarmError ? error : new FarmError('lab.failed', errorMessage(error));
+  return { ok: false, code: farmError.code, message: farmError.message, hint: farmError.hint };
 }
 
-async function answer(line: string, connection: Socket): Promise<Reply> {
+async function handleRequest(line: string, connection: Socket): Promise<Reply> {
   try {
-    const request = requestSchema.safeParse(line.length > longestRequest ? undefined : JSON.parse(line));
+    const request = requestSchema.safeParse(line.length > maxRequestLength ? undefined : JSON.parse(line));
     if (!request.success) throw new FarmError('lab.request', 'the lab does not know this request');
     await perform(request.data, connection);
     return { ok: true, status: status() };
   } catch (error) {
-    return refusal(error);
+    return errorReply(error);
   }
 }
 
-function converse(connection: Socket): void {
-  connection.on('error', () => {}); // the client has gone, and nobody is left to tell
+function handleConnection(connection: Socket): void {
+  connection.on('error', () => {}); // the client disconnected
   let before: Promise<unknown> = Promise.resolve();
   const receive = (line: string) => {
     before = before.then(async () => {
-      const reply = await answer(line, connection);
+      const reply = await handleRequest(line, connection);
       connection.write(`${JSON.stringify(reply)}\n`, () => {
-        if (phase === 'ending') void end('asked to').then(() => process.exit(0));
+        if (phase === 'ending') void shutDown('asked to').then(() => process.exit(0));
       });
     });
   };
@@ -119,7 +118,7 @@ function converse(connection: Socket): void {
 }
 
 async function listen(): Promise<void> {
-  const server = createServer(converse);
+  const server = createServer(handleConnection);
   const path = controlSocket(plan.sockets);
   await new Promise<void>((resolve, reject) => {
     server.on('error', reject);
@@ -136,23 +135,23 @@ async function start(): Promise<void> {
   if (plan.powerOn) for (const machine of machines) await machine.power('on');
 }
 
-/** Ends the lab when its starter ends, in whatever way: the starter holds the other end of stdin, which closes then. */
+/** Stops the lab when the parent exits, detected by stdin closing. */
 function watchStarter(): void {
   const gone = () => {
     if (phase === 'up' && plan.keep) return;
-    void end('the process that started it has ended').then(() => process.exit(0));
+    void shutDown('the process that started it has ended').then(() => process.exit(0));
   };
   process.stdin.on('error', gone).on('close', gone).resume();
 }
 
 /** Prints one line for the starter, which then closes its end. */
 function report(reply: Reply): Promise<void> {
-  process.stdout.on('error', () => {}); // the starter has gone, which stdin reports as well
+  process.stdout.on('error', () => {}); // the parent exited; handled through stdin
   return new Promise((resolve) => process.stdout.write(`${JSON.stringify(reply)}\n`, () => resolve()));
 }
 
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) {
-  process.on(signal, () => void end(signal).then(() => process.exit(0)));
+  process.on(signal, () => void shutDown(signal).then(() => process.exit(0)));
 }
 watchStarter();
 try {
@@ -161,8 +160,8 @@ try {
   log('info', 'lab.up', { interface: plan.network.interface, machines: machines.length, server: join(plan.farmDirectory) });
   await report({ ok: true, status: status() });
 } catch (error) {
-  log('error', 'lab.failed', { reason: sentence(error) });
-  await report(refusal(error));
-  await end('it could not start');
+  log('error', 'lab.failed', { reason: errorMessage(error) });
+  await report(errorReply(error));
+  await shutDown('it could not start');
   process.exit(1);
 }

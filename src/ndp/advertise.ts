@@ -1,47 +1,41 @@
-// Decides which router solicitations are answered, and composes the answer: RFC 4861 sections 6.1.1 and 6.2.6.
-// The answers are for iPXE alone, and say no more than it needs.
+// Validates router solicitations and builds minimal advertisements for iPXE (RFC 4861 sections 6.1.1 and 6.2.6).
 import type { Mac } from '../base/addresses.ts';
 import { decodeIcmpFrame, encodeIcmpFrame, type IcmpFrame } from './frame.ts';
 import { decodeMessage, encodeMessage, type NdpMessage, sourceLinkLayerAddress } from './packet.ts';
 
-/** Number of answers that may go out now. */
-export interface AnswerBudget {
+/** Token bucket for replies. */
+export interface ReplyBudget {
   readonly tokens: number;
-  /** Time at which `tokens` was right, in milliseconds. */
+  /** When `tokens` was last updated, in milliseconds. */
   readonly at: number;
 }
 
-/** Reason why a solicitation gets no answer. */
-export type Silence =
-  /** The message is no solicitation. */
+export type IgnoreReason =
+  /** Not a solicitation. */
   | 'advertisement'
   /** The solicitation crossed a router (RFC 4861 6.1.1). */
   | 'hop-limit'
   /** The source is unspecified, but there is a link-layer address, which RFC 4861 6.1.1 forbids. */
   | 'link-layer'
-  /** The host has no address yet. Only a multicast could answer, and that would reach everybody; iPXE has an address before it asks. */
+  /** The source is unspecified, so a reply would be multicast to all hosts. iPXE always has an address. */
   | 'no-source'
-  /** The source is neither link-local nor unspecified, and so of another network. */
+  /** The source is not link-local. */
   | 'source'
   /** The machine is not in its boot loader. */
   | 'not-loading'
   | 'limited';
 
-export type Verdict = { readonly kind: 'answer'; readonly to: Mac; readonly destination: Buffer } | { readonly kind: 'silent'; readonly why: Silence };
+export type Verdict = { readonly kind: 'answer'; readonly to: Mac; readonly destination: Buffer } | { readonly kind: 'silent'; readonly why: IgnoreReason };
 
-/** Number of answers at once: a thousand machines that boot together, each of which asks up to six times in 16 s. */
+/** Sized for a thousand machines booting together, each soliciting up to six times in 16 s. */
 const burst = 1000;
 const perSecond = 100;
 
 /** Hop limit of a packet that passed no router (RFC 4861 6.1.1 and 6.1.2). */
-const untouchedHopLimit = 255;
+const onLinkHopLimit = 255;
 
-/**
- * The answer that ends iPXE's wait, and says nothing more: any advertisement that is not malformed does (ipv6conf_rx_router_advertisement in iPXE's ndp.c).
- * Lifetime 0: no default router. No prefix, no managed or other flag: no address, and no DHCPv6, for which iPXE would wait again. No option: nothing to
- * cache.
- */
-const nothingHere: NdpMessage = {
+/** Any well-formed advertisement ends iPXE's wait (ipv6conf_rx_router_advertisement in its ndp.c). Lifetime 0 means no default router. Without a prefix, flags or options, iPXE configures nothing and does not wait for DHCPv6. */
+const emptyAdvertisement: NdpMessage = {
   kind: 'advertisement',
   hopLimit: 0,
   flags: 0,
@@ -51,7 +45,7 @@ const nothingHere: NdpMessage = {
   options: [],
 };
 
-export function fullAnswerBudget(now: number): AnswerBudget {
+export function fullReplyBudget(now: number): ReplyBudget {
   return { tokens: burst, at: now };
 }
 
@@ -61,15 +55,15 @@ export function readSolicitation(bytes: Buffer): { readonly frame: IcmpFrame; re
   return { frame, message: decodeMessage(frame.message) };
 }
 
-/** Decides if a solicitation is answered. `isLoading` returns true if the machine with this address is in its boot loader. */
-export function judge(
+/** Decides whether to reply. `isLoading` reports whether a machine is in its boot loader. */
+export function evaluateSolicitation(
   frame: IcmpFrame,
   message: NdpMessage,
   isLoading: (mac: Mac) => boolean,
-  budget: AnswerBudget,
+  budget: ReplyBudget,
   now: number,
-): { readonly verdict: Verdict; readonly budget: AnswerBudget } {
-  const why = objection(frame, message) ?? (isLoading(frame.from) ? undefined : 'not-loading');
+): { readonly verdict: Verdict; readonly budget: ReplyBudget } {
+  const why = rejectionReason(frame, message) ?? (isLoading(frame.from) ? undefined : 'not-loading');
   if (why !== undefined) return { verdict: { kind: 'silent', why }, budget };
   const elapsed = Math.max(0, now - budget.at);
   const tokens = Math.min(burst, budget.tokens + (elapsed * perSecond) / 1000);
@@ -77,9 +71,9 @@ export function judge(
   return { verdict: { kind: 'answer', to: frame.from, destination: frame.source }, budget: { tokens: tokens - 1, at: now } };
 }
 
-function objection({ source, hopLimit }: IcmpFrame, message: NdpMessage): Silence | undefined {
+function rejectionReason({ source, hopLimit }: IcmpFrame, message: NdpMessage): IgnoreReason | undefined {
   if (message.kind !== 'solicitation') return 'advertisement';
-  if (hopLimit !== untouchedHopLimit) return 'hop-limit';
+  if (hopLimit !== onLinkHopLimit) return 'hop-limit';
   if (source.every((byte) => byte === 0)) return message.options.some(({ type }) => type === sourceLinkLayerAddress) ? 'link-layer' : 'no-source';
   return isLinkLocal(source) ? undefined : 'source';
 }
@@ -89,7 +83,7 @@ function isLinkLocal(address: Buffer): boolean {
   return address[0] === 0xfe && ((address[1] ?? 0) & 0xc0) === 0x80;
 }
 
-/** Returns the frame of the answer, from the interface's two addresses to the asker alone, which RFC 4861 6.2.6 allows where the source is known. */
+/** Builds a unicast advertisement, which RFC 4861 6.2.6 allows when the source is known. */
 export function advertisement(from: Mac, source: Buffer, to: Mac, destination: Buffer): Buffer {
-  return encodeIcmpFrame({ from, to, source, destination, hopLimit: untouchedHopLimit, message: encodeMessage(nothingHere) });
+  return encodeIcmpFrame({ from, to, source, destination, hopLimit: onLinkHopLimit, message: encodeMessage(emptyAdvertisement) });
 }

@@ -43,7 +43,7 @@ export function decodeIcmpFrame(bytes: Buffer): IcmpFrame {
   return { from, to, source, destination, hopLimit, message };
 }
 
-/** Returns the bytes of a frame. The card pads a frame that is shorter than Ethernet's 60. The message must have the 4 bytes of its header at least. */
+/** The message must include its 4-byte header. The NIC pads frames shorter than 60 bytes. */
 export function encodeIcmpFrame({ from, to, source, destination, hopLimit, message }: IcmpFrame): Buffer {
   const sealed = Buffer.from(message);
   sealed.writeUInt16BE(0, 2);
@@ -62,7 +62,7 @@ export function encodeIcmpFrame({ from, to, source, destination, hopLimit, messa
   return writer.bytes();
 }
 
-/** Returns the checksum of pseudo-header and message (RFC 8200 8.1); 0 for a message that holds its right checksum. */
+/** Checksums the pseudo-header and message (RFC 8200 8.1). A valid message yields 0. */
 function checksum(source: Buffer, destination: Buffer, message: Buffer): number {
   let sum = message.length + icmpv6;
   for (const bytes of [source, destination, message]) {

@@ -14,15 +14,15 @@ export type NdpMessage =
   | { readonly kind: 'solicitation'; readonly options: readonly NdpOption[] }
   | {
       readonly kind: 'advertisement';
-      /** Hop limit. Here and in the times below 0 means that the router does not say. */
+      /** 0 means unspecified, here and in the timers below. */
       readonly hopLimit: number;
       /** All eight flags: 0x80 managed, 0x40 other, the rest by later RFCs. */
       readonly flags: number;
-      /** Seconds for which this is a default router; 0 if it is none. */
+      /** Router lifetime in seconds; 0 if not a default router. */
       readonly lifetime: number;
       /** Time in milliseconds for which a neighbour counts as reachable. */
       readonly reachableTime: number;
-      /** Pause between two solicitations of a neighbour, in milliseconds. */
+      /** Interval between neighbour solicitations, in milliseconds. */
       readonly retransmissionTimer: number;
       readonly options: readonly NdpOption[];
     };
@@ -32,8 +32,8 @@ const types = { solicitation: 133, advertisement: 134 } as const;
 /** Type of the option with the sender's hardware address (RFC 4861 4.6.1). */
 export const sourceLinkLayerAddress = 1;
 
-/** Bytes of a block. An option is a number of blocks, and its first two bytes are its type and that number. */
-const block = 8;
+/** Unit of an option's length field, which includes the type and length bytes. */
+const optionUnitBytes = 8;
 
 /**
  * Reads an ICMPv6 message whose checksum was right. Throws `WireError`: `short`, `ndp.type` (neither of the two), `ndp.code` (not 0), `ndp.option` (an option
@@ -68,7 +68,7 @@ function readOptions(reader: ByteReader): NdpOption[] {
     const type = reader.u8();
     const blocks = reader.u8();
     if (blocks === 0) throw new WireError('ndp.option', at, `option ${type} has length 0`);
-    options.push({ type, value: reader.take(blocks * block - 2) });
+    options.push({ type, value: reader.take(blocks * optionUnitBytes - 2) });
   }
   return options;
 }
@@ -88,11 +88,11 @@ export function encodeMessage(message: NdpMessage): Buffer {
     writer.u32(message.retransmissionTimer);
   }
   for (const { type, value } of message.options) {
-    const blocks = Math.ceil((value.length + 2) / block);
+    const blocks = Math.ceil((value.length + 2) / optionUnitBytes);
     writer.u8(type);
     writer.u8(blocks);
     writer.put(value);
-    writer.zeros(blocks * block - 2 - value.length);
+    writer.zeros(blocks * optionUnitBytes - 2 - value.length);
   }
   return writer.bytes();
 }

@@ -1,15 +1,15 @@
-// The questions that the NFS server asks the farm: which tree may a client mount, and whose is a file handle?
+// Callbacks through which the NFS server resolves mount paths and file handles to trees.
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Name, ObjectId, Tree } from '../tree/tree.ts';
 import type { Access } from './access.ts';
 
-/** A tree, and what its client may do there. */
+/** A tree with its export options. */
 export interface ServedTree {
   readonly tree: Tree;
   readonly access: Access;
-  /** File system number that several views show to their clients together; see `Fsid`. */
+  /** An fsid shared by several views; see `Fsid`. */
   readonly joined?: number;
-  /** Returns the view that is mounted on a name in a directory of this view. LOOKUP of that name gives the root of the mounted view. */
+  /** Returns the view mounted on a directory entry. LOOKUP crosses into its root. */
   readonly mountedOn?: (directory: ObjectId, name: Name) => ExportView | undefined;
 }
 
@@ -21,10 +21,7 @@ export interface ExportView extends ServedTree {
 }
 
 export interface NfsExports {
-  /**
-   * Returns the view that `client` gets by mounting `path`; undefined refuses the mount (ACCES). `port` is the client's source port. An implementation that
-   * opens or creates something must check the port first, because any program of a client can send this call. May throw `TreeError` and `NotReady`.
-   */
+  /** Returns the view for a mount, or undefined for ACCES. Check the source `port` before opening or creating anything, since any client process can send this call. May throw `TreeError` and `NotReady`. */
   readonly mount: (client: Ipv4, path: string, port: number) => ExportView | undefined;
   /** Returns the tree that a file handle belongs to; undefined if the view is gone or belongs to another client. May throw `NotReady`. */
   readonly view: (owner: number, generation: number, client: Ipv4) => ServedTree | undefined;
@@ -32,7 +29,7 @@ export interface NfsExports {
   readonly paths: (client: Ipv4) => readonly string[];
 }
 
-/** Mounts and unmounts, reported to the part of the farm that shows the state of nodes. */
+/** Reported for node status tracking. */
 export type NfsEvent =
   | { readonly kind: 'mounted'; readonly client: Ipv4; readonly path: string; readonly owner: number }
   | { readonly kind: 'refused'; readonly client: Ipv4; readonly path: string; readonly reason: string }

@@ -1,5 +1,4 @@
-// File handles: what a client keeps to name an object. RFC 1094 2.3.3, RFC 1813 2.6 (nfs_fh3).
-// A handle holds all that the server needs to find the object, so handles outlive the server; a MAC keeps anybody else from making one.
+// NFS file handles (RFC 1094 2.3.3, RFC 1813 2.6). They are self-contained, so they survive restarts, and carry a MAC against forgery.
 import { createHash } from 'node:crypto';
 import type { ObjectId, Tree } from '../tree/tree.ts';
 import { type SipKey, sipHash, sipKey } from './siphash.ts';
@@ -23,29 +22,28 @@ export interface HandleFields {
   readonly series?: number | undefined;
 }
 
-/** Returns the fields of the handle of an object of a tree. */
-export function fieldsOf(owner: number, tree: Tree, object: ObjectId): HandleFields {
+export function handleFieldsOf(owner: number, tree: Tree, object: ObjectId): HandleFields {
   return { owner, generation: tree.generation, object, series: tree.seriesOf?.(object) };
 }
 
-/** Returns false if the handle was made for an earlier tree, or for an object that an older copy of the tree does not have. */
-export function isOfTree({ generation, object, series = 0 }: HandleFields, tree: Tree): boolean {
+/** Returns false for a stale handle: one from an earlier tree, or for an object that a restored copy lacks. */
+export function isCurrentHandle({ generation, object, series = 0 }: HandleFields, tree: Tree): boolean {
   return tree.generation === generation && (tree.seriesOf?.(object) ?? 0) === series;
 }
 
-/** Returns the owner that a handle of `handleBytes` claims; the handle is not verified. */
-export function ownerIn(handle: Buffer): number {
+/** Reads the owner without verifying the handle, which must be `handleBytes` long. */
+export function handleOwner(handle: Buffer): number {
   return handle.readUInt32BE(4);
 }
 
-/** Returns the number that clients see for a file of joined trees (fileid3): its owner and its object. */
-export function fileNumberIn(handle: Buffer): bigint {
-  return (BigInt(ownerIn(handle)) << 32n) | BigInt(handle.readUInt32BE(12));
+/** Returns the fileid3 used in joined trees: owner and object id. */
+export function handleFileId(handle: Buffer): bigint {
+  return (BigInt(handleOwner(handle)) << 32n) | BigInt(handle.readUInt32BE(12));
 }
 
 const mac = Buffer.alloc(macBytes);
 
-/** Makes and reads handles with one secret. Handles are not cached: the MAC costs less than a look-up in a cache would (decisions/nfs-speed.md). */
+/** Signs and verifies handles. The MAC is cheaper than a cache lookup (decisions/nfs-speed.md). */
 export class FileHandles {
   private readonly key: SipKey;
 
@@ -65,11 +63,11 @@ export class FileHandles {
     return handle;
   }
 
-  /** Returns the fields of a handle that was made with the same secret, and undefined for any other bytes. */
+  /** Returns undefined unless the handle was signed with this secret. */
   decode(handle: Buffer): HandleFields | undefined {
     if (handle.length !== handleBytes || handle.readUInt8(3) !== layout) return undefined;
     sipHash(this.key, handle, fieldBytes, mac, 0);
-    // The comparison always covers the whole MAC, so that its time does not tell how much of a guess was right.
+    // Constant-time comparison.
     const wrong = (mac.readInt32LE(0) ^ handle.readInt32LE(fieldBytes)) | (mac.readInt32LE(4) ^ handle.readInt32LE(fieldBytes + 4));
     if (wrong !== 0) return undefined;
     return { owner: handle.readUInt32BE(4), generation: handle.readUInt32BE(8), object: handle.readUInt32BE(12), series: handle.readUIntBE(0, 3) };

@@ -8,22 +8,22 @@ import type { Body } from '../rpc/message.ts';
 import { type Caller, nullProcedure, type Procedure, voidBody } from '../rpc/program.ts';
 import { readString, writeBool, writeFixedOpaque, writeList, writeOpaque, writeString } from '../rpc/xdr.ts';
 import type { ObjectId, Tree } from '../tree/tree.ts';
-import { hears } from './access.ts';
+import { acceptsSourcePort } from './access.ts';
 import type { ExportView, NfsEvent, NfsExports } from './exports.ts';
-import { type FileHandles, fieldsOf } from './handles.ts';
+import { type FileHandles, handleFieldsOf } from './handles.ts';
 import { NotReady, whenReady } from './not-ready.ts';
-import { mountPathMax } from './routing.ts';
-import { type Failure, Refusal, statusNumbers, statusOf } from './status.ts';
-import { filledHandle } from './v2/handle.ts';
-import { status2 } from './v2/status.ts';
+import { maxMountPathBytes } from './routing.ts';
+import { type ErrorStatus, Refusal, statusNumbers, statusOf } from './status.ts';
+import { padHandle } from './v2/handle.ts';
+import { toV2Status } from './v2/status.ts';
 
 const authSys = 1;
 /** Number of mounts that are remembered for DUMP. The list is a hint only (RFC 1813 I.4.2): clients that crash never unmount. */
-const mountsMax = 8192;
-/** Largest result of DUMP, in bytes, so that it fits into one RPC record with its header. */
-const dumpMax = 1024 * 1024;
-/** Bytes that a mount takes in the result besides its path: the mark before the entry, the client's address, two lengths and the path's padding. */
-const mountedBytes = 32;
+const maxMounts = 8192;
+/** Keeps a DUMP reply within one RPC record. */
+const maxDumpBytes = 1024 * 1024;
+/** List marker, client address, two lengths and path padding. */
+const entryOverheadBytes = 32;
 
 interface MountState {
   readonly exports: NfsExports;
@@ -38,12 +38,12 @@ interface Mounted {
 }
 
 /** The statuses that mountstat3 has in common with nfsstat3; any other becomes IO. */
-const mountFailures: readonly Failure[] = ['PERM', 'NOENT', 'IO', 'ACCES', 'NOTDIR', 'INVAL', 'NAMETOOLONG', 'NOTSUPP', 'SERVERFAULT'];
+const mountFailures: readonly ErrorStatus[] = ['PERM', 'NOENT', 'IO', 'ACCES', 'NOTDIR', 'INVAL', 'NAMETOOLONG', 'NOTSUPP', 'SERVERFAULT'];
 
 /** Writes the result of MNT, the only part that differs between the versions. */
 interface MountResult {
   readonly ok: (writer: ByteWriter, handle: Buffer) => void;
-  readonly failed: (writer: ByteWriter, status: Failure) => void;
+  readonly failed: (writer: ByteWriter, status: ErrorStatus) => void;
 }
 
 const result3: MountResult = {
@@ -60,16 +60,16 @@ const result3: MountResult = {
 const result1: MountResult = {
   ok: (writer, handle) => {
     writer.u32(statusNumbers.OK);
-    writeFixedOpaque(writer, filledHandle(handle));
+    writeFixedOpaque(writer, padHandle(handle));
   },
-  failed: (writer, status) => writer.u32(status2(status)),
+  failed: (writer, status) => writer.u32(toV2Status(status)),
 };
 
-/** Returns the procedures of each version. All versions share one list of mounts. Version 2 is needed by U-Boot, which calls it unasked. */
+/** All versions share one mount list. U-Boot calls version 2 without negotiating. */
 export function mountVersions(state: MountState): ReadonlyMap<number, readonly Procedure[]> {
   const mounted = new Map<string, Mounted>();
   const common = procedures(state, mounted, result1);
-  const exportAll = common.slice(-1); // EXPORTALL is EXPORT, which RFC 1094 does not say, and every server does
+  const exportAll = common.slice(-1); // EXPORTALL is not in RFC 1094, but all servers treat it as EXPORT
   return new Map([
     [1, [...common, ...exportAll]],
     [2, [...common, ...exportAll]],
@@ -82,11 +82,11 @@ function procedures(state: MountState, mounted: Map<string, Mounted>, result: Mo
   return [
     nullProcedure,
     define('MNT', (caller, args) => {
-      const path = readString(args, mountPathMax);
+      const path = readString(args, maxMountPathBytes);
       return whenReady(() => mountPath(state, mounted, result, caller, path));
     }),
-    define('DUMP', () => listBody(latest(mounted), writeMounted)),
-    define('UMNT', ({ client }, args) => unmount(state, mounted, client, readString(args, mountPathMax))),
+    define('DUMP', () => listBody(recentMounts(mounted), writeMounted)),
+    define('UMNT', ({ client }, args) => unmount(state, mounted, client, readString(args, maxMountPathBytes))),
     define('UMNTALL', ({ client }) => unmountAll(state, mounted, client)),
     define('EXPORT', ({ client }) => listBody(state.exports.paths(client), writeExport)),
   ];
@@ -95,9 +95,9 @@ function procedures(state: MountState, mounted: Map<string, Mounted>, result: Mo
 function mountPath(state: MountState, mounted: Map<string, Mounted>, result: MountResult, { client, port }: Caller, path: string): Body {
   try {
     const view = state.exports.mount(client, path, port);
-    if (view === undefined || !hears(view.access, port)) throw new Refusal('ACCES');
-    const handle = state.handles.encode(fieldsOf(view.owner, view.tree, mountedDirectory(view)));
-    remember(mounted, { client, path: shortest(path) });
+    if (view === undefined || !acceptsSourcePort(view.access, port)) throw new Refusal('ACCES');
+    const handle = state.handles.encode(handleFieldsOf(view.owner, view.tree, mountedDirectory(view)));
+    recordMount(mounted, { client, path: normalizePath(path) });
     state.observe({ kind: 'mounted', client, path, owner: view.owner });
     return { encode: (writer) => result.ok(writer, handle) };
   } catch (error) {
@@ -124,11 +124,11 @@ function checkDirectory(tree: Tree, id: ObjectId): void {
   if (tree.attributes(id).kind !== 'directory') throw new Refusal('NOTDIR');
 }
 
-function remember(mounted: Map<string, Mounted>, entry: Mounted): void {
+function recordMount(mounted: Map<string, Mounted>, entry: Mounted): void {
   const key = `${entry.client} ${entry.path}`;
   mounted.delete(key);
   mounted.set(key, entry);
-  if (mounted.size <= mountsMax) return;
+  if (mounted.size <= maxMounts) return;
   for (const oldest of mounted.keys()) {
     mounted.delete(oldest);
     return;
@@ -136,23 +136,23 @@ function remember(mounted: Map<string, Mounted>, entry: Mounted): void {
 }
 
 /** Returns `/usr` for `//usr/./share/..`, so that all spellings of a path count as one mount. */
-function shortest(path: string): string {
+function normalizePath(path: string): string {
   return posix.resolve('/', path);
 }
 
 /** Returns the latest mounts, as many as fit into one reply, the oldest first. */
-function latest(mounted: ReadonlyMap<string, Mounted>): readonly Mounted[] {
+function recentMounts(mounted: ReadonlyMap<string, Mounted>): readonly Mounted[] {
   const all = [...mounted.values()];
   let first = all.length;
   for (let bytes = 0; first > 0; first -= 1) {
-    bytes += mountedBytes + (all[first - 1]?.path.length ?? 0);
-    if (bytes > dumpMax) break;
+    bytes += entryOverheadBytes + (all[first - 1]?.path.length ?? 0);
+    if (bytes > maxDumpBytes) break;
   }
   return all.slice(first);
 }
 
 function unmount(state: MountState, mounted: Map<string, Mounted>, client: Ipv4, path: string): Body {
-  if (mounted.delete(`${client} ${shortest(path)}`)) state.observe({ kind: 'unmounted', client, path });
+  if (mounted.delete(`${client} ${normalizePath(path)}`)) state.observe({ kind: 'unmounted', client, path });
   return voidBody;
 }
 
@@ -170,7 +170,7 @@ function writeMounted(writer: ByteWriter, { client, path }: Mounted): void {
   writeString(writer, path);
 }
 
-/** Writes a path without the groups that may mount it, because the list has only paths that this client may mount. */
+/** The group list is empty, since only paths this client may mount are listed. */
 function writeExport(writer: ByteWriter, path: string): void {
   writeString(writer, path);
   writeBool(writer, false);

@@ -1,6 +1,6 @@
-// Lets a call wait for a tree that is being opened, while the calls for other trees are answered.
+// Defers calls to a tree that is still opening, without blocking other trees.
 
-/** The answer of `NfsExports` for a tree that cannot be used yet. The call has changed nothing, and runs again from its beginning. */
+/** Thrown by `NfsExports` before the call has changed anything, so it can be retried. */
 export class NotReady extends Error {
   readonly until: Promise<void>;
 
@@ -10,17 +10,17 @@ export class NotReady extends Error {
   }
 }
 
-/** Runs `act`, and again each time that the tree for which it had to wait is ready. */
+/** Runs `act`, retrying after each `NotReady`. */
 export function whenReady<Result>(act: () => Result | Promise<Result>): Result | Promise<Result> {
   try {
     const result = act();
-    return result instanceof Promise ? result.catch((error: unknown) => again(act, error)) : result;
+    return result instanceof Promise ? result.catch((error: unknown) => retryWhenReady(act, error)) : result;
   } catch (error) {
-    return again(act, error);
+    return retryWhenReady(act, error);
   }
 }
 
-function again<Result>(act: () => Result | Promise<Result>, error: unknown): Promise<Result> {
+function retryWhenReady<Result>(act: () => Result | Promise<Result>, error: unknown): Promise<Result> {
   if (!(error instanceof NotReady)) throw error;
   return error.until.then(() => whenReady(act));
 }

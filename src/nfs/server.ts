@@ -2,10 +2,10 @@
 // `farm serve` runs them in processes of its own (server/nfs-process.ts); the agent of a node runs them for /hpc and /mfs.
 // A call goes from v3/program.ts to its function in operations/, which asks the tree behind the file handle (tree/tree.ts).
 import { randomBytes } from 'node:crypto';
-import { LentBuffers } from '../base/lent.ts';
+import { BufferPool } from '../base/buffer-pool.ts';
 import type { Log } from '../base/log.ts';
 import type { Program } from '../rpc/program.ts';
-import type { DoneCalls } from './done-calls.ts';
+import type { CompletedCalls } from './completed-calls.ts';
 import type { NfsEvent, NfsExports } from './exports.ts';
 import { FileHandles } from './handles.ts';
 import { mountVersions } from './mount.ts';
@@ -20,9 +20,9 @@ const verifierBytes = 8;
 export interface NfsOptions {
   /** The trees that clients may mount. */
   readonly exports: NfsExports;
-  /** The farm's secret for file handles. With another key all mounts go stale. */
+  /** Signs file handles. Changing it makes all mounts stale. */
   readonly key: Buffer;
-  readonly doneCalls?: DoneCalls;
+  readonly doneCalls?: CompletedCalls;
   readonly log: Log;
   readonly observe?: (event: NfsEvent) => void;
 }
@@ -33,7 +33,7 @@ export const nfsVersions = [
   { number: mountProgram, versions: new Set([1, 2, 3]) },
 ] as const;
 
-/** The programs NFS and MOUNT. An RPC server (rpc/server.ts) gives them the calls that it receives. */
+/** Returns the NFS and MOUNT programs for an RPC server (rpc/server.ts). */
 export function nfsPrograms({ exports, key, doneCalls, log, observe }: NfsOptions): readonly Program[] {
   const handles = new FileHandles(key);
   const verifier = writeVerifier(() => randomBytes(verifierBytes));
@@ -42,7 +42,7 @@ export function nfsPrograms({ exports, key, doneCalls, log, observe }: NfsOption
     logEvent(log, event);
     observe?.(event);
   };
-  const state = { exports, handles, verifier, doneCalls, buffers: new LentBuffers(), fault };
+  const state = { exports, handles, verifier, doneCalls, buffers: new BufferPool(), fault };
   return [
     {
       number: nfsProgram,

@@ -8,7 +8,7 @@ export function sipKey(bytes: Buffer): SipKey {
   return [bytes.readInt32LE(0), bytes.readInt32LE(4), bytes.readInt32LE(8), bytes.readInt32LE(12)];
 }
 
-// The state v0 to v3, each as low and high word. All hashes share it, because one is finished before the next begins.
+// State v0 to v3 as low and high words. Safe to share, since hashing is synchronous.
 let l0 = 0;
 let h0 = 0;
 let l1 = 0;
@@ -65,7 +65,7 @@ function compress(low: number, high: number): void {
   h0 ^= high;
 }
 
-/** Writes the hash of the first `length` bytes of `message`, eight bytes, to `target` at `at`. */
+/** Writes the 8-byte hash of the first `length` bytes of `message` to `target` at offset `at`. */
 export function sipHash([k0, k1, k2, k3]: SipKey, message: Buffer, length: number, target: Buffer, at: number): void {
   l0 = k0 ^ 0x70736575;
   h0 = k1 ^ 0x736f6d65;

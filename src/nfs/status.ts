@@ -1,4 +1,4 @@
-// The statuses of NFS version 3 (nfsstat3, RFC 1813 2.6), and the status for each error of a tree.
+// NFSv3 status codes (nfsstat3, RFC 1813 2.6) and their mapping from tree errors.
 import { TreeError, type TreeErrorCode } from '../tree/tree.ts';
 
 export const statusNumbers = {
@@ -34,23 +34,23 @@ export const statusNumbers = {
 } as const;
 
 export type Status = keyof typeof statusNumbers;
-export type Failure = Exclude<Status, 'OK'>;
+export type ErrorStatus = Exclude<Status, 'OK'>;
 
 /** The result of a procedure: `union switch (nfsstat3 status)` in RFC 1813. */
-export type Outcome<Ok, Failed = unknown> = ({ readonly status: 'OK' } & Ok) | ({ readonly status: Failure } & Failed);
+export type Outcome<Ok, Failed = unknown> = ({ readonly status: 'OK' } & Ok) | ({ readonly status: ErrorStatus } & Failed);
 
-/** Thrown by a procedure to end with this status. Trees throw `TreeError` instead. */
+/** Fails a procedure with this status. Trees throw `TreeError` instead. */
 export class Refusal extends Error {
-  readonly status: Failure;
+  readonly status: ErrorStatus;
 
-  constructor(status: Failure) {
+  constructor(status: ErrorStatus) {
     super(status);
     this.name = 'Refusal';
     this.status = status;
   }
 }
 
-const ofTree: Readonly<Record<TreeErrorCode, Failure>> = {
+const statusByTreeError: Readonly<Record<TreeErrorCode, ErrorStatus>> = {
   ACCES: 'ACCES',
   BADNAME: 'INVAL',
   DQUOT: 'DQUOT',
@@ -71,8 +71,8 @@ const ofTree: Readonly<Record<TreeErrorCode, Failure>> = {
   XDEV: 'XDEV',
 };
 
-/** Returns the status for a `Refusal` or a `TreeError`; undefined for any other exception, which is a fault of the program. */
-export function statusOf(error: unknown): Failure | undefined {
+/** Returns the status for a `Refusal` or `TreeError`; undefined for unexpected errors. */
+export function statusOf(error: unknown): ErrorStatus | undefined {
   if (error instanceof Refusal) return error.status;
-  return error instanceof TreeError ? ofTree[error.code] : undefined;
+  return error instanceof TreeError ? statusByTreeError[error.code] : undefined;
 }

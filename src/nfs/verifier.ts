@@ -3,7 +3,7 @@
 export interface WriteVerifier {
   /** Eight bytes. */
   readonly value: Buffer;
-  /** Changes the verifier after data was lost, so that every client sends its uncommitted writes again. */
+  /** Call after data loss, so that clients resend uncommitted writes. */
   readonly renew: () => void;
 }
 

@@ -7,37 +7,37 @@ import {
   type FreeArguments,
   type LockArguments,
   type NlmVersion,
-  nameMax,
-  readBytes,
+  maxNameBytes,
+  readExtent,
   readFlag,
-  readObject,
+  readNetobj,
   type ShareArguments,
   shareBits,
   type TestArguments,
   type UnlockArguments,
-  type WantedLock,
-  writeBytes,
+  type NlmLock,
+  writeExtent,
 } from './nlm.ts';
 
-function readLock(reader: ByteReader, version: NlmVersion): WantedLock {
-  const caller = readString(reader, nameMax);
-  const handle = readObject(reader);
-  const ownerHandle = readObject(reader);
+function readLock(reader: ByteReader, version: NlmVersion): NlmLock {
+  const caller = readString(reader, maxNameBytes);
+  const handle = readNetobj(reader);
+  const ownerHandle = readNetobj(reader);
   const svid = reader.u32();
-  return { caller, handle, ownerHandle, svid, ...readBytes(reader, version) };
+  return { caller, handle, ownerHandle, svid, ...readExtent(reader, version) };
 }
 
-function writeLock(writer: ByteWriter, version: NlmVersion, lock: WantedLock): void {
+function writeLock(writer: ByteWriter, version: NlmVersion, lock: NlmLock): void {
   writeString(writer, lock.caller);
   writeOpaque(writer, lock.handle);
   writeOpaque(writer, lock.ownerHandle);
   writer.u32(lock.svid);
-  writeBytes(writer, version, lock);
+  writeExtent(writer, version, lock);
 }
 
 /** Reads nlm_testargs, the arguments of TEST and GRANTED. */
 export function readTestArguments(reader: ByteReader, version: NlmVersion): TestArguments {
-  return { cookie: readObject(reader), exclusive: readFlag(reader), lock: readLock(reader, version) };
+  return { cookie: readNetobj(reader), exclusive: readFlag(reader), lock: readLock(reader, version) };
 }
 
 export function writeTestArguments(writer: ByteWriter, version: NlmVersion, args: TestArguments): void {
@@ -47,7 +47,7 @@ export function writeTestArguments(writer: ByteWriter, version: NlmVersion, args
 }
 
 export function readCancelArguments(reader: ByteReader, version: NlmVersion): CancelArguments {
-  return { cookie: readObject(reader), block: readFlag(reader), exclusive: readFlag(reader), lock: readLock(reader, version) };
+  return { cookie: readNetobj(reader), block: readFlag(reader), exclusive: readFlag(reader), lock: readLock(reader, version) };
 }
 
 export function writeCancelArguments(writer: ByteWriter, version: NlmVersion, args: CancelArguments): void {
@@ -68,7 +68,7 @@ export function writeLockArguments(writer: ByteWriter, version: NlmVersion, args
 }
 
 export function readUnlockArguments(reader: ByteReader, version: NlmVersion): UnlockArguments {
-  return { cookie: readObject(reader), lock: readLock(reader, version) };
+  return { cookie: readNetobj(reader), lock: readLock(reader, version) };
 }
 
 export function writeUnlockArguments(writer: ByteWriter, version: NlmVersion, args: UnlockArguments): void {
@@ -77,10 +77,10 @@ export function writeUnlockArguments(writer: ByteWriter, version: NlmVersion, ar
 }
 
 export function readShareArguments(reader: ByteReader): ShareArguments {
-  const cookie = readObject(reader);
-  const caller = readString(reader, nameMax);
-  const handle = readObject(reader);
-  const ownerHandle = readObject(reader);
+  const cookie = readNetobj(reader);
+  const caller = readString(reader, maxNameBytes);
+  const handle = readNetobj(reader);
+  const ownerHandle = readNetobj(reader);
   return { cookie, caller, handle, ownerHandle, mode: readShareBits(reader), access: readShareBits(reader), reclaim: readFlag(reader) };
 }
 
@@ -102,7 +102,7 @@ export function writeShareArguments(writer: ByteWriter, args: ShareArguments): v
 }
 
 export function readFreeArguments(reader: ByteReader): FreeArguments {
-  return { name: readString(reader, nameMax), state: reader.u32() };
+  return { name: readString(reader, maxNameBytes), state: reader.u32() };
 }
 
 export function writeFreeArguments(writer: ByteWriter, { name, state }: FreeArguments): void {

@@ -10,13 +10,10 @@ export interface HeldRange extends Range {
   readonly exclusive: boolean;
 }
 
-/** Position of the last byte that a file can have, because off_t is signed. A range to the end of the file ends here. */
+/** OFFSET_MAX, since off_t is signed. Ranges to end of file end here. */
 export const lastByte = 0x7fff_ffff_ffff_ffffn;
 
-/**
- * Converts offset and length of NLM to a range. Undefined (FBIG) if the range begins after the last possible byte. Length 0 means to the end of the file;
- * so do lengths that go beyond the last byte, such as 2^64 - 1.
- */
+/** Converts an NLM offset and length; undefined (FBIG) if the offset is too large. Length 0 means to end of file, as do overflowing lengths such as 2^64 - 1. */
 export function rangeOf({ offset, length }: { readonly offset: bigint; readonly length: bigint }): Range | undefined {
   if (offset > lastByte) return undefined;
   const end = offset + length - 1n;
@@ -50,25 +47,25 @@ function firstEndingAt(held: readonly HeldRange[], byte: bigint): number {
 }
 
 /** Returns the parts of `held` that are in `range`. */
-export function within(held: readonly HeldRange[], range: Range): readonly HeldRange[] {
+export function rangesWithin(held: readonly HeldRange[], range: Range): readonly HeldRange[] {
   const parts: HeldRange[] = [];
   for (let index = firstEndingAt(held, range.start); index < held.length; index += 1) {
     const part = held[index];
     if (part === undefined || part.start > range.end) break;
     parts.push({
       exclusive: part.exclusive,
-      start: most(part.start, range.start),
-      end: least(part.end, range.end),
+      start: max(part.start, range.start),
+      end: min(part.end, range.end),
     });
   }
   return parts;
 }
 
-/** The way a range is locked; undefined if it is cleared. */
+/** undefined means unlock. */
 export type LockKind = 'shared' | 'exclusive' | undefined;
 
 /** Returns the splice of `held` that locks or clears `range`. Neighbouring ranges of the same kind are joined. */
-export function replacement(
+export function spliceForLock(
   held: readonly HeldRange[],
   range: Range,
   kind: LockKind,
@@ -87,15 +84,15 @@ export function replacement(
     exclusive,
   };
   const rest = touching.filter((other) => !joins(other));
-  const before = rest.flatMap((other) => (other.start < range.start ? [{ ...other, end: least(other.end, range.start - 1n) }] : []));
-  const after = rest.flatMap((other) => (other.end > range.end ? [{ ...other, start: most(other.start, range.end + 1n) }] : []));
+  const before = rest.flatMap((other) => (other.start < range.start ? [{ ...other, end: min(other.end, range.start - 1n) }] : []));
+  const after = rest.flatMap((other) => (other.end > range.end ? [{ ...other, start: max(other.start, range.end + 1n) }] : []));
   return { from, count: to - from, by: [...before, ...(kind === undefined ? [] : [set]), ...after] };
 }
 
-function least(one: bigint, other: bigint): bigint {
+function min(one: bigint, other: bigint): bigint {
   return one < other ? one : other;
 }
 
-function most(one: bigint, other: bigint): bigint {
+function max(one: bigint, other: bigint): bigint {
   return one > other ? one : other;
 }

@@ -1,50 +1,47 @@
-// The functions that the lock service needs: questions about files and clients, timers, calls and the log.
+// Dependencies of the lock service: access checks, timers, outgoing calls and the log.
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log.ts';
 import type { Caller } from '../rpc/program.ts';
 import type { FileIdentity } from './lock.ts';
 import type { NlmVersion } from './nlm.ts';
-import type { RemoteAnswer, RemoteCall } from './remote-call.ts';
+import type { RemoteReply, RemoteCall } from './remote-call.ts';
 
-export interface LockQuestions {
+export interface LockAccessChecks {
   /** Returns true if the client may mount anything from this server. Other clients get no information and are never called. */
   readonly admits: (client: Ipv4) => boolean;
-  /**
-   * Returns the identity of the file that a handle means, also if the file was removed, because it must still be unlocked. Undefined for a handle that this
-   * server never gave to the client. All clients must get the same identity for one file, or their locks would not exclude each other.
-   */
+  /** Resolves a handle, even of a removed file, which must still be unlockable; undefined if it was not issued to this client. The identity must be the same for all clients, or their locks would not conflict. */
   readonly identify: (handle: Buffer, client: Ipv4) => FileIdentity | undefined;
-  /** Checks if the user may lock the file, to read or (`exclusive`) to write. `stale`: the file does not exist any more, or is no regular file. */
+  /** Checks permission for a shared or exclusive lock. `stale`: the file is gone or not a regular file. */
   readonly permit: (handle: Buffer, caller: Caller, exclusive: boolean) => 'yes' | 'stale' | 'denied' | 'read-only';
 }
 
-/** A clock with timers; tests have their own. */
+/** Replaceable in tests. */
 export interface Timers extends Clock {
-  /** Runs `run` after this time, unless the returned function is called before. */
+  /** Schedules `run` and returns a cancel function. */
   after(milliseconds: number, run: () => void): () => void;
 }
 
 export interface LockDependencies {
-  readonly questions: LockQuestions;
+  readonly callbacks: LockAccessChecks;
   readonly timers: Timers;
-  readonly call: (call: RemoteCall) => Promise<RemoteAnswer>;
+  readonly call: (call: RemoteCall) => Promise<RemoteReply>;
   readonly log: Log;
 }
 
-export interface Asker extends Caller {
-  /** The address of this machine to which the call was sent. */
+export interface NlmCaller extends Caller {
+  /** The local address that received the call. */
   readonly server: Ipv4;
   readonly version: NlmVersion;
 }
 
-/** The data for telling a waiting client that it has its lock. Handle and range are those of its request, by which clients recognise the lock. */
-export interface Callback {
+/** Data for the GRANTED callback. Clients match it by the handle and range of their request. */
+export interface GrantCallback {
   readonly server: Ipv4;
   readonly version: NlmVersion;
   readonly handle: Buffer;
   readonly offset: bigint;
   readonly length: bigint;
-  /** The client asked by the asynchronous call LOCK_MSG. */
+  /** The request was a LOCK_MSG. */
   readonly asynchronous: boolean;
 }

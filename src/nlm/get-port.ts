@@ -1,4 +1,4 @@
-// The procedure GETPORT of a port mapper, which returns the port of a program. RFC 1833 3.
+// Client side of the port mapper's GETPORT (RFC 1833 3).
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { RemoteProcedure } from '../rpc/client-message.ts';
 import { portmapProgram, protocolNumbers } from '../rpc/portmap/mappings.ts';

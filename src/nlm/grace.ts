@@ -1,12 +1,12 @@
-// The grace period after a restart: clients that held locks take them back, and all others wait. C702 11.2.
+// The grace period after a restart, during which only reclaims are granted (C702 11.2).
 import type { Ipv4 } from '../base/addresses.ts';
 import type { NlmStatus } from './nlm.ts';
 
-/** Length of the grace period in milliseconds, as in Linux' lockd: enough for a client to take back thousands of locks. */
-export const graceTime = 50_000;
+/** As in Linux lockd: long enough to reclaim thousands of locks. */
+export const gracePeriodMs = 50_000;
 
-export class Grace {
-  /** Clients that held locks when the server ended; undefined when the grace period is over. */
+export class GracePeriod {
+  /** Clients that held locks before the restart; undefined after the grace period. */
   private holders: ReadonlySet<Ipv4> | undefined;
 
   constructor(holders: readonly Ipv4[]) {
@@ -17,20 +17,19 @@ export class Grace {
     return this.holders === undefined;
   }
 
-  /** Returns true if the client may still take back its locks. */
-  awaits(client: Ipv4): boolean {
+  mayReclaim(client: Ipv4): boolean {
     return this.holders?.has(client) ?? false;
   }
 
-  /** Returns the status that refuses a request because of the grace period; undefined if the request is allowed. `reclaim`: it takes back a lock. */
-  barred(client: Ipv4, reclaim: boolean): NlmStatus | undefined {
+  /** Returns undefined if the grace period rules allow the request. */
+  denialStatus(client: Ipv4, reclaim: boolean): NlmStatus | undefined {
     if (this.holders === undefined) return reclaim ? 'DENIED' : undefined;
     if (!reclaim) return 'DENIED_GRACE_PERIOD';
-    // A client that held no locks at the end must have lost them before, and others may have had them since (RFC 7530 9.6.3.4 explains this).
+    // Any other client lost its locks earlier, and others may have held them since (RFC 7530 9.6.3.4).
     return this.holders.has(client) ? undefined : 'DENIED';
   }
 
-  /** Ends the grace period. Returns the clients that could take back locks. */
+  /** Ends the grace period and returns the clients that were allowed to reclaim. */
   end(): readonly Ipv4[] {
     const holders = [...(this.holders ?? [])];
     this.holders = undefined;

@@ -1,27 +1,27 @@
-// Decides about all requests for locks in a farm, and restores locks after a restart of the server. C702 11.2 and 12.
+// Handles all lock requests of a farm, and lock recovery after a server restart (C702 11.2, 12).
 import type { Ipv4 } from '../base/addresses.ts';
-import { type Budget, fullBudget, spend } from '../base/budget.ts';
-import { sentence } from '../base/errors.ts';
+import { type LogBudget, fullBudget, spendToken } from '../base/log-budget.ts';
+import { errorMessage } from '../base/errors.ts';
 import { extentOf, rangeOf } from './byte-ranges.ts';
-import type { Asker, Callback, LockDependencies } from './dependencies.ts';
-import { Grace, graceTime } from './grace.ts';
-import { callbackOf, Granting } from './granting.ts';
+import type { NlmCaller, GrantCallback, LockDependencies } from './dependencies.ts';
+import { GracePeriod, gracePeriodMs } from './grace.ts';
+import { callbackOf, GrantNotifier } from './grant-notifier.ts';
 import type { LockLimits, LockRequest } from './lock.ts';
 import { LockTable } from './lock-table.ts';
-import type { Monitored } from './monitored.ts';
-import type { Holder, LockArguments, NlmStatus, ShareArguments, TestArguments, WantedLock } from './nlm.ts';
-import { Notifying } from './notifying.ts';
+import type { MonitoredClients } from './monitored.ts';
+import type { Holder, LockArguments, NlmStatus, ShareArguments, TestArguments, NlmLock } from './nlm.ts';
+import { RestartNotifier } from './restart-notifier.ts';
 import { type ShareLimits, ShareTable } from './shares.ts';
 
-/** Pause between two sweeps, in milliseconds. A client that has no locks in two sweeps is forgotten. */
-const sweepInterval = 60_000;
+/** A client without locks in two consecutive sweeps is no longer monitored. */
+const sweepIntervalMs = 60_000;
 
 const refusals = { stale: 'STALE_FH', denied: 'FAILED', 'read-only': 'ROFS' } as const;
 
 export interface LockServiceOptions {
   readonly dependencies: LockDependencies;
-  readonly monitored: Monitored;
-  /** First cookie for calls to clients. It should be another one after a restart. */
+  readonly monitored: MonitoredClients;
+  /** First callback cookie. Should differ after each restart. */
   readonly firstCookie: number;
   /** Length of the grace period, in milliseconds. */
   readonly graceTime?: number | undefined;
@@ -31,36 +31,36 @@ export interface LockServiceOptions {
 
 export class LockService {
   private readonly dependencies: LockDependencies;
-  private readonly monitored: Monitored;
-  private readonly table: LockTable<Callback>;
+  private readonly monitored: MonitoredClients;
+  private readonly table: LockTable<GrantCallback>;
   private readonly shares: ShareTable;
-  private readonly granting: Granting;
-  private readonly notifying: Notifying;
-  private readonly grace: Grace;
+  private readonly grantNotifier: GrantNotifier;
+  private readonly restartNotifier: RestartNotifier;
+  private readonly grace: GracePeriod;
   /** Clients that had no locks at the last sweep. */
   private idle: ReadonlySet<Ipv4> = new Set();
-  /** Limits the log events about clients with too many locks. */
-  private complaints: Budget;
+  /** Rate limit for `nlm.full` warnings. */
+  private limitLogBudget: LogBudget;
   private readonly cancels = new Set<() => void>();
 
-  /** Tells clients with locks that the server was restarted, and begins the grace period if there are any. */
-  constructor({ dependencies, monitored, firstCookie, graceTime: wait = graceTime, limits, shareLimits }: LockServiceOptions) {
+  /** Notifies previous lock holders of the restart and, if there are any, starts the grace period. */
+  constructor({ dependencies, monitored, firstCookie, graceTime: wait = gracePeriodMs, limits, shareLimits }: LockServiceOptions) {
     this.dependencies = dependencies;
     this.monitored = monitored;
     this.table = new LockTable(limits);
     this.shares = new ShareTable(shareLimits);
-    this.granting = new Granting(this.table, dependencies, firstCookie);
-    this.complaints = fullBudget(dependencies.timers.now());
-    this.notifying = new Notifying(dependencies, monitored.state, (client) => this.told(client));
+    this.grantNotifier = new GrantNotifier(this.table, dependencies, firstCookie);
+    this.limitLogBudget = fullBudget(dependencies.timers.now());
+    this.restartNotifier = new RestartNotifier(dependencies, monitored.state, (client) => this.onNotified(client));
     const clients = [...monitored.clients];
     const holders = clients.filter(({ holds }) => holds).map(({ client }) => client);
-    this.grace = new Grace(holders);
+    this.grace = new GracePeriod(holders);
     if (!this.grace.isOver) {
       dependencies.log('info', 'nlm.grace', { clients: holders.length, seconds: wait / 1000 });
-      this.later(wait, () => this.endGrace());
+      this.schedule(wait, () => this.endGrace());
     }
-    for (const { client, server } of clients) this.notifying.notify(client, server);
-    this.later(sweepInterval, () => this.sweep());
+    for (const { client, server } of clients) this.restartNotifier.notify(client, server);
+    this.schedule(sweepIntervalMs, () => this.sweep());
   }
 
   /** NSM state number of the server. */
@@ -68,73 +68,70 @@ export class LockService {
     return this.monitored.state;
   }
 
-  test(asker: Asker, { lock, exclusive }: TestArguments): { readonly status: NlmStatus; readonly holder?: Holder } {
-    const wanted = this.wantedOf(asker, lock, exclusive, 0);
-    if (typeof wanted === 'string') return { status: wanted };
-    const permit = this.dependencies.questions.permit(lock.handle, asker, exclusive);
+  test(caller: NlmCaller, { lock, exclusive }: TestArguments): { readonly status: NlmStatus; readonly holder?: Holder } {
+    const request = this.toLockRequest(caller, lock, exclusive, 0);
+    if (typeof request === 'string') return { status: request };
+    const permit = this.dependencies.callbacks.permit(lock.handle, caller, exclusive);
     if (permit !== 'yes') return { status: refusals[permit] };
     if (!this.grace.isOver) return { status: 'DENIED_GRACE_PERIOD' };
-    const conflict = this.table.test(wanted);
+    const conflict = this.table.test(request);
     if (conflict === undefined) return { status: 'GRANTED' };
     const { svid, ownerHandle } = conflict;
     return { status: 'DENIED', holder: { exclusive: conflict.exclusive, svid, ownerHandle, ...extentOf(conflict) } };
   }
 
-  /**
-   * LOCK, or NM_LOCK if `monitored` is false: such a client frees its locks by FREE_ALL when it restarts. The answer to a client's first lock waits until
-   * the client is recorded on disk, because it must be told after a crash of the server.
-   */
-  lock(asker: Asker, args: LockArguments, how: { readonly monitored: boolean; readonly asynchronous: boolean }): NlmStatus | Promise<NlmStatus> {
+  /** LOCK, or NM_LOCK if not `monitored` (such clients send FREE_ALL on restart). A client's first reply waits until the client is recorded on disk, so it can be notified after a crash. */
+  lock(caller: NlmCaller, args: LockArguments, how: { readonly monitored: boolean; readonly asynchronous: boolean }): NlmStatus | Promise<NlmStatus> {
     const { lock, exclusive, block, reclaim, state } = args;
-    const wanted = this.wantedOf(asker, lock, exclusive, state);
-    if (typeof wanted === 'string') return wanted;
-    const permit = this.dependencies.questions.permit(lock.handle, asker, exclusive);
+    const request = this.toLockRequest(caller, lock, exclusive, state);
+    if (typeof request === 'string') return request;
+    const permit = this.dependencies.callbacks.permit(lock.handle, caller, exclusive);
     if (permit !== 'yes') return refusals[permit];
-    const barred = this.grace.barred(asker.client, reclaim);
-    if (barred !== undefined) return barred;
-    const callback = block && !reclaim ? callbackOf(asker, lock, how.asynchronous) : undefined;
-    const { outcome, grants } = this.table.lock(wanted, callback);
-    this.granting.tell(grants);
+    const denial = this.grace.denialStatus(caller.client, reclaim);
+    if (denial !== undefined) return denial;
+    const callback = block && !reclaim ? callbackOf(caller, lock, how.asynchronous) : undefined;
+    const { outcome, grants } = this.table.lock(request, callback);
+    this.grantNotifier.notify(grants);
     if (outcome === 'denied') return 'DENIED';
-    if (outcome === 'full') return this.full(asker.client);
+    if (outcome === 'full') return this.denyOverLimit(caller.client);
     const status = outcome === 'granted' ? 'GRANTED' : 'BLOCKED';
-    const kept = how.monitored ? this.monitored.hold(asker.client, asker.server) : undefined;
-    return kept === undefined ? status : this.whenKept(kept, wanted, status);
+    const persisted = how.monitored ? this.monitored.hold(caller.client, caller.server) : undefined;
+    return persisted === undefined ? status : this.whenPersisted(persisted, request, status);
   }
 
-  cancel(asker: Asker, { lock, exclusive }: TestArguments): NlmStatus {
-    const wanted = this.wantedOf(asker, lock, exclusive, 0);
-    if (typeof wanted === 'string') return wanted;
+  cancel(caller: NlmCaller, { lock, exclusive }: TestArguments): NlmStatus {
+    const request = this.toLockRequest(caller, lock, exclusive, 0);
+    if (typeof request === 'string') return request;
     if (!this.grace.isOver) return 'DENIED_GRACE_PERIOD';
-    const { found, grants } = this.table.cancel(wanted);
-    this.granting.tell(grants);
-    // DENIED makes a Linux client send UNLOCK. That is right, because it has the lock if the answer that granted it was lost.
+    const { found, grants } = this.table.cancel(request);
+    this.grantNotifier.notify(grants);
+    // DENIED makes a Linux client send UNLOCK, which covers a grant whose reply was lost.
     return found ? 'GRANTED' : 'DENIED';
   }
 
-  unlock(asker: Asker, lock: WantedLock): NlmStatus {
-    const wanted = this.wantedOf(asker, lock, false, 0);
-    if (typeof wanted === 'string') return wanted;
+  unlock(caller: NlmCaller, lock: NlmLock): NlmStatus {
+    const request = this.toLockRequest(caller, lock, false, 0);
+    if (typeof request === 'string') return request;
     if (!this.grace.isOver) return 'DENIED_GRACE_PERIOD';
-    const { outcome, grants } = this.table.unlock(wanted);
-    this.granting.tell(grants);
-    return outcome === 'full' ? this.full(asker.client) : 'GRANTED';
+    const { outcome, grants } = this.table.unlock(request);
+    this.grantNotifier.notify(grants);
+    return outcome === 'full' ? this.denyOverLimit(caller.client) : 'GRANTED';
   }
 
-  share(asker: Asker, args: ShareArguments): NlmStatus {
-    const { client } = asker;
+  share(caller: NlmCaller, args: ShareArguments): NlmStatus {
+    const { client } = caller;
     const file = this.fileOf(client, args.handle);
     if (file === undefined) return 'STALE_FH';
-    const permit = this.dependencies.questions.permit(args.handle, asker, false);
+    const permit = this.dependencies.callbacks.permit(args.handle, caller, false);
     if (permit !== 'yes') return refusals[permit];
     if (!this.grace.isOver && !args.reclaim) return 'DENIED_GRACE_PERIOD';
     const outcome = this.shares.share({ file, client, ownerHandle: Buffer.from(args.ownerHandle), mode: args.mode, access: args.access });
-    if (outcome === 'full') return this.full(client);
+    if (outcome === 'full') return this.denyOverLimit(client);
     return outcome === 'granted' ? 'GRANTED' : 'DENIED';
   }
 
-  /** UNSHARE. Returns GRANTED also if there is no reservation (C702 11.2.9). */
-  unshare({ client }: Asker, { handle, ownerHandle }: ShareArguments): NlmStatus {
+  /** Returns GRANTED even without a reservation (C702 11.2.9). */
+  unshare({ client }: NlmCaller, { handle, ownerHandle }: ShareArguments): NlmStatus {
     const file = this.fileOf(client, handle);
     if (file === undefined) return 'STALE_FH';
     if (!this.grace.isOver) return 'DENIED_GRACE_PERIOD';
@@ -144,7 +141,7 @@ export class LockService {
 
   /** GRANTED_RES: a client's asynchronous answer to GRANTED_MSG. */
   grantedResult(client: Ipv4, cookie: Buffer, status: NlmStatus): void {
-    this.granting.result(client, cookie, status);
+    this.grantNotifier.result(client, cookie, status);
   }
 
   /** Frees the locks that a client had before it restarted. `state` is its new NSM state number. */
@@ -152,26 +149,23 @@ export class LockService {
     this.release(client, 'it restarted', state);
   }
 
-  /**
-   * Frees all locks of a client that has none any more, because it boots or has left the farm. `why` is a clause for the log. Locks that it asked for in
-   * the NSM state `except` stay.
-   */
+  /** Frees the locks of a client that rebooted or left the farm, except those taken in NSM state `except`. `why` is logged. */
   release(client: Ipv4, why: string, except?: number): void {
     const shares = this.shares.free(client);
     const { freed, grants } = this.table.free(client, except);
     if (freed + shares > 0) this.dependencies.log('info', 'nlm.freed', { client, locks: freed, shares, why });
-    this.notifying.stop(client);
+    this.restartNotifier.stop(client);
     if (this.table.used(client).held === 0) this.forget(client);
-    this.granting.tell(grants);
+    this.grantNotifier.notify(grants);
   }
 
   close(): void {
     for (const cancel of this.cancels) cancel();
-    this.granting.close();
-    this.notifying.close();
+    this.grantNotifier.close();
+    this.restartNotifier.close();
   }
 
-  private wantedOf({ client, version, transport }: Asker, lock: WantedLock, exclusive: boolean, state: number): LockRequest | NlmStatus {
+  private toLockRequest({ client, version, transport }: NlmCaller, lock: NlmLock, exclusive: boolean, state: number): LockRequest | NlmStatus {
     const file = this.fileOf(client, lock.handle);
     if (file === undefined) return 'STALE_FH';
     const range = rangeOf(lock);
@@ -181,30 +175,30 @@ export class LockService {
   }
 
   private fileOf(client: Ipv4, handle: Buffer): string | undefined {
-    const { admits, identify } = this.dependencies.questions;
+    const { admits, identify } = this.dependencies.callbacks;
     return admits(client) ? identify(handle, client) : undefined;
   }
 
-  private async whenKept(kept: Promise<void>, wanted: LockRequest, status: NlmStatus): Promise<NlmStatus> {
+  private async whenPersisted(persisted: Promise<void>, request: LockRequest, status: NlmStatus): Promise<NlmStatus> {
     try {
-      await kept;
+      await persisted;
       return status;
     } catch (error) {
-      this.unkept(wanted.owner.client, error);
-      const { grants } = status === 'BLOCKED' ? this.table.cancel(wanted) : this.table.unlock(wanted);
-      this.granting.tell(grants);
+      this.logWriteError(request.owner.client, error);
+      const { grants } = status === 'BLOCKED' ? this.table.cancel(request) : this.table.unlock(request);
+      this.grantNotifier.notify(grants);
       return 'DENIED_NOLOCKS';
     }
   }
 
-  private full(client: Ipv4): NlmStatus {
-    const { allowed, suppressed, next } = spend(this.complaints, this.dependencies.timers.now());
-    this.complaints = next;
+  private denyOverLimit(client: Ipv4): NlmStatus {
+    const { allowed, suppressed, next } = spendToken(this.limitLogBudget, this.dependencies.timers.now());
+    this.limitLogBudget = next;
     if (allowed) this.dependencies.log('warn', 'nlm.full', { client, ...this.table.used(client), shares: this.shares.held(client), suppressed });
     return 'DENIED_NOLOCKS';
   }
 
-  private told(client: Ipv4): void {
+  private onNotified(client: Ipv4): void {
     if (!this.monitored.holds(client)) this.forget(client);
   }
 
@@ -213,40 +207,40 @@ export class LockService {
     const others = holders.filter((client) => this.table.used(client).held === 0);
     this.dependencies.log('info', 'nlm.grace-over', { reclaimed: holders.length - others.length, others });
     for (const client of others) {
-      if (this.notifying.isUnderWay(client)) this.write(client, () => this.monitored.lose(client));
+      if (this.restartNotifier.isPending(client)) this.write(client, () => this.monitored.markLocksLost(client));
       else this.forget(client);
     }
   }
 
-  /** Forgets clients that had no locks in two sweeps. So a client that locks and unlocks all the time does not add entries to the journal. */
+  /** Unmonitors clients idle for two sweeps. The delay keeps frequent lock/unlock cycles out of the journal. */
   private sweep(): void {
     const idle = [...this.monitored.clients].filter(({ client, holds }) => {
       const { held, waiting } = this.table.used(client);
-      return holds && held + waiting === 0 && !this.grace.awaits(client);
+      return holds && held + waiting === 0 && !this.grace.mayReclaim(client);
     });
     for (const { client } of idle) if (this.idle.has(client)) this.forget(client);
     this.idle = new Set(idle.map(({ client }) => client));
-    this.later(sweepInterval, () => this.sweep());
+    this.schedule(sweepIntervalMs, () => this.sweep());
   }
 
   private forget(client: Ipv4): void {
     this.write(client, () => this.monitored.forget(client));
   }
 
-  /** Runs `write` and logs its errors. If an entry is missing, a client gets an unnecessary notice after the next restart, which is harmless. */
+  /** Only logs errors: a lost entry just causes a needless notification after the next restart. */
   private write(client: Ipv4, write: () => void): void {
     try {
       write();
     } catch (error) {
-      this.unkept(client, error);
+      this.logWriteError(client, error);
     }
   }
 
-  private unkept(client: Ipv4, error: unknown): void {
-    this.dependencies.log('error', 'nlm.unkept', { client, error: sentence(error) });
+  private logWriteError(client: Ipv4, error: unknown): void {
+    this.dependencies.log('error', 'nlm.unkept', { client, error: errorMessage(error) });
   }
 
-  private later(wait: number, run: () => void): void {
+  private schedule(wait: number, run: () => void): void {
     const cancel = this.dependencies.timers.after(wait, () => {
       this.cancels.delete(cancel);
       run();

@@ -1,4 +1,4 @@
-// The table of all locks: which owner has locked which bytes of a file, and which requests wait. C702 11.2, fcntl(2).
+// The table of held and blocked byte-range locks (C702 11.2, fcntl(2)).
 
 import type { Ipv4 } from '../base/addresses.ts';
 import { type HeldRange, type LockKind, overlap } from './byte-ranges.ts';
@@ -19,9 +19,9 @@ import {
 
 interface FileLocks<Callback> {
   readonly locks: HeldLocks;
-  /** Requests that wait, in the order in which they came. */
+  /** Blocked requests in arrival order. */
   waiting: Waiter<Callback>[];
-  /** Locks that were granted after waiting, and whose clients have not confirmed them yet. */
+  /** Grants of blocked requests that their clients have not confirmed yet. */
   grants: Grant<Callback>[];
 }
 
@@ -30,7 +30,7 @@ interface Usage {
   waiting: number;
 }
 
-/** Calls that can make room return the requests that are granted thereby; the caller must tell their clients. */
+/** Methods that can unblock requests return the new grants; the caller must notify their clients. */
 export class LockTable<Callback> {
   private readonly limits: LockLimits;
   private readonly files = new Map<FileIdentity, FileLocks<Callback>>();
@@ -42,7 +42,7 @@ export class LockTable<Callback> {
     this.limits = limits;
   }
 
-  /** Returns the number of ranges that a client has locked, and of its requests that wait. */
+  /** Returns a client's counts of held ranges and blocked requests. */
   used(client: Ipv4): Readonly<Usage> {
     return this.usage.get(client) ?? { held: 0, waiting: 0 };
   }
@@ -52,65 +52,65 @@ export class LockTable<Callback> {
     return this.usage.keys();
   }
 
-  /** Returns the lock of another owner that conflicts with a request; undefined if there is none. */
-  test(wanted: LockRequest): Conflict | undefined {
-    const file = this.files.get(wanted.file);
-    return file === undefined ? undefined : file.locks.obstacle(wanted);
+  /** Returns another owner's conflicting lock, if any. */
+  test(request: LockRequest): Conflict | undefined {
+    const file = this.files.get(request.file);
+    return file === undefined ? undefined : file.locks.findConflict(request);
   }
 
-  /** Locks a range. If that is impossible and there is a `callback`, the request waits. A repeated request replaces the one that waits or was just granted. */
-  lock(wanted: LockRequest, callback?: Callback): { readonly outcome: LockOutcome; readonly grants: readonly Grant<Callback>[] } {
-    const file = this.files.get(wanted.file) ?? { locks: new HeldLocks(), waiting: [], grants: [] };
-    this.files.set(wanted.file, file);
-    this.settleOverlapping(file, wanted);
-    const outcome = this.tryLock(file, wanted, callback);
-    // Waiting requests are checked here too, because an exclusive range may have become a shared one.
+  /** Locks a range, or blocks on conflict if `callback` is given. A retransmission replaces the blocked or just-granted request. */
+  lock(request: LockRequest, callback?: Callback): { readonly outcome: LockOutcome; readonly grants: readonly Grant<Callback>[] } {
+    const file = this.files.get(request.file) ?? { locks: new HeldLocks(), waiting: [], grants: [] };
+    this.files.set(request.file, file);
+    this.confirmOverlapping(file, request);
+    const outcome = this.tryLock(file, request, callback);
+    // A downgrade from exclusive to shared may unblock waiters.
     const grants = outcome === 'granted' ? this.grantWaiting(file) : [];
-    this.forgetIfEmpty(wanted.file, file);
+    this.forgetIfEmpty(request.file, file);
     return { outcome, grants };
   }
 
-  private tryLock(file: FileLocks<Callback>, wanted: LockRequest, callback: Callback | undefined): LockOutcome {
-    const known = file.waiting.find((waiter) => sameRequest(waiter, wanted));
-    if (file.locks.obstacle(wanted) !== undefined) {
+  private tryLock(file: FileLocks<Callback>, request: LockRequest, callback: Callback | undefined): LockOutcome {
+    const known = file.waiting.find((waiter) => sameRequest(waiter, request));
+    if (file.locks.findConflict(request) !== undefined) {
       if (callback === undefined) {
         if (known !== undefined) this.dropWaiters(file, (waiter) => waiter === known);
         return 'denied';
       }
-      const waiter = { ...wanted, callback };
+      const waiter = { ...request, callback };
       if (known !== undefined) file.waiting = file.waiting.map((other) => (other === known ? waiter : other));
       else {
-        const { waiting } = this.used(wanted.owner.client);
+        const { waiting } = this.used(request.owner.client);
         if (waiting >= this.limits.waitingPerClient || this.waiting >= this.limits.waitingInAll) return 'full';
         file.waiting.push(waiter);
-        this.count(wanted.owner.client, { waiting: 1 });
+        this.count(request.owner.client, { waiting: 1 });
       }
       return 'blocked';
     }
-    if (!this.set(file, wanted, kindOf(wanted))) return 'full';
+    if (!this.set(file, request, kindOf(request))) return 'full';
     if (known !== undefined) this.dropWaiters(file, (waiter) => waiter === known);
     return 'granted';
   }
 
   /** Unlocks a range. The outcome is `full` if that would split a range and so exceed the limit. */
-  unlock(wanted: LockRequest): { readonly outcome: 'granted' | 'full'; readonly grants: readonly Grant<Callback>[] } {
-    const file = this.files.get(wanted.file);
+  unlock(request: LockRequest): { readonly outcome: 'granted' | 'full'; readonly grants: readonly Grant<Callback>[] } {
+    const file = this.files.get(request.file);
     if (file === undefined) return { outcome: 'granted', grants: [] };
-    this.settleOverlapping(file, wanted);
-    if (!this.set(file, wanted, undefined)) return { outcome: 'full', grants: [] };
+    this.confirmOverlapping(file, request);
+    if (!this.set(file, request, undefined)) return { outcome: 'full', grants: [] };
     const grants = this.grantWaiting(file);
-    this.forgetIfEmpty(wanted.file, file);
+    this.forgetIfEmpty(request.file, file);
     return { outcome: 'granted', grants };
   }
 
-  /** Cancels a request that waits, or whose grant is not confirmed yet. `found` is false if there is none. */
-  cancel(wanted: LockRequest): { readonly found: boolean; readonly grants: readonly Grant<Callback>[] } {
-    const file = this.files.get(wanted.file);
+  /** Cancels a blocked request or an unconfirmed grant. */
+  cancel(request: LockRequest): { readonly found: boolean; readonly grants: readonly Grant<Callback>[] } {
+    const file = this.files.get(request.file);
     if (file === undefined) return { found: false, grants: [] };
-    const grant = file.grants.find(({ waiter }) => sameRequest(waiter, wanted));
+    const grant = file.grants.find(({ waiter }) => sameRequest(waiter, request));
     if (grant !== undefined) return { found: true, grants: this.withdraw(grant) };
-    const found = this.dropWaiters(file, (waiter) => sameRequest(waiter, wanted)) > 0;
-    this.forgetIfEmpty(wanted.file, file);
+    const found = this.dropWaiters(file, (waiter) => sameRequest(waiter, request)) > 0;
+    this.forgetIfEmpty(request.file, file);
     return { found, grants: [] };
   }
 
@@ -119,18 +119,17 @@ export class LockTable<Callback> {
     return this.files.get(grant.waiter.file)?.grants.includes(grant) ?? false;
   }
 
-  /** Notes that the client has confirmed its lock. */
-  settle(grant: Grant<Callback>): void {
+  confirm(grant: Grant<Callback>): void {
     const file = this.files.get(grant.waiter.file);
     if (file !== undefined) file.grants = file.grants.filter((other) => other !== grant);
   }
 
-  /** Takes back a grant that the client does not want any more, and restores the state before it. Does nothing if the grant is confirmed. */
+  /** Rolls back an unconfirmed grant that the client no longer wants. */
   withdraw(grant: Grant<Callback>): readonly Grant<Callback>[] {
     const { waiter, before } = grant;
     const file = this.files.get(waiter.file);
     if (file === undefined || !file.grants.includes(grant)) return [];
-    this.settle(grant);
+    this.confirm(grant);
     this.put(file, waiter, waiter, undefined);
     for (const part of before) this.put(file, waiter, part, kindOf(part));
     const grants = this.grantWaiting(file);
@@ -146,16 +145,16 @@ export class LockTable<Callback> {
     }
   }
 
-  /** Frees all locks of a client and drops its requests, except those that it made in the NSM state `except`, which is its present one. */
+  /** Frees a client's locks and blocked requests, except those from its current NSM state `except`. */
   free(client: Ipv4, except?: number): { readonly freed: number; readonly grants: readonly Grant<Callback>[] } {
-    const leaves = (one: { readonly owner: LockOwner; readonly state: number }) => one.owner.client === client && (one.state === 0 || one.state !== except);
+    const shouldRemove = (one: { readonly owner: LockOwner; readonly state: number }) => one.owner.client === client && (one.state === 0 || one.state !== except);
     if (!this.usage.has(client)) return { freed: 0, grants: [] };
     const grants: Grant<Callback>[] = [];
     let freed = 0;
     for (const [identity, file] of this.files) {
-      this.dropWaiters(file, leaves);
-      file.grants = file.grants.filter(({ waiter }) => !leaves(waiter));
-      const here = file.locks.free(leaves);
+      this.dropWaiters(file, shouldRemove);
+      file.grants = file.grants.filter(({ waiter }) => !shouldRemove(waiter));
+      const here = file.locks.free(shouldRemove);
       if (here > 0) {
         this.count(client, { held: -here });
         freed += here;
@@ -167,29 +166,29 @@ export class LockTable<Callback> {
   }
 
   /** Locks a range as `kind`, or clears it if that is undefined. Returns false if a limit forbids it. */
-  private set(file: FileLocks<Callback>, wanted: LockRequest, kind: LockKind): boolean {
-    const room = Math.min(this.limits.perClient - this.used(wanted.owner.client).held, this.limits.inAll - this.held);
-    return this.put(file, wanted, wanted, kind, Math.max(0, room));
+  private set(file: FileLocks<Callback>, request: LockRequest, kind: LockKind): boolean {
+    const maxAdded = Math.min(this.limits.perClient - this.used(request.owner.client).held, this.limits.inAll - this.held);
+    return this.put(file, request, request, kind, Math.max(0, maxAdded));
   }
 
-  /** Locks or clears a range for the owner of `request`. Returns false if it would get more further ranges than `room`. */
-  private put(file: FileLocks<Callback>, request: LockRequest, range: HeldRange, kind: LockKind, room?: number): boolean {
-    const held = file.locks.set(request, range, kind, room);
+  /** Locks or unlocks a range. Returns false if that would add more than `maxAdded` ranges. */
+  private put(file: FileLocks<Callback>, request: LockRequest, range: HeldRange, kind: LockKind, maxAdded?: number): boolean {
+    const held = file.locks.set(request, range, kind, maxAdded);
     if (held !== undefined) this.count(request.owner.client, { held });
     return held !== undefined;
   }
 
-  /** Confirms grants whose owner makes another request for the same bytes, because it must know then that it has the lock. */
-  private settleOverlapping(file: FileLocks<Callback>, wanted: LockRequest): void {
+  /** A new request from the owner for the same bytes implicitly confirms a grant. */
+  private confirmOverlapping(file: FileLocks<Callback>, request: LockRequest): void {
     if (file.grants.length === 0) return;
-    file.grants = file.grants.filter(({ waiter }) => !sameOwner(waiter.owner, wanted.owner) || !overlap(waiter, wanted));
+    file.grants = file.grants.filter(({ waiter }) => !sameOwner(waiter.owner, request.owner) || !overlap(waiter, request));
   }
 
-  /** Grants waiting requests that do not conflict any more. The limit for ranges is not checked, because waiting requests have a limit of their own. */
+  /** Skips the range limit, because blocked requests have their own. */
   private grantWaiting(file: FileLocks<Callback>): readonly Grant<Callback>[] {
     const granted: Grant<Callback>[] = [];
     for (const waiter of file.waiting) {
-      if (file.locks.obstacle(waiter) !== undefined) continue;
+      if (file.locks.findConflict(waiter) !== undefined) continue;
       const before = file.locks.within(waiter);
       this.put(file, waiter, waiter, kindOf(waiter));
       granted.push({ waiter, before });
@@ -201,10 +200,10 @@ export class LockTable<Callback> {
     return granted;
   }
 
-  private dropWaiters(file: FileLocks<Callback>, leaves: (waiter: Waiter<Callback>) => boolean): number {
-    const gone = file.waiting.filter(leaves);
+  private dropWaiters(file: FileLocks<Callback>, shouldRemove: (waiter: Waiter<Callback>) => boolean): number {
+    const gone = file.waiting.filter(shouldRemove);
     if (gone.length === 0) return 0;
-    file.waiting = file.waiting.filter((waiter) => !leaves(waiter));
+    file.waiting = file.waiting.filter((waiter) => !shouldRemove(waiter));
     for (const { owner } of gone) this.count(owner.client, { waiting: -1 });
     return gone.length;
   }

@@ -1,8 +1,8 @@
-// The types of locking: owners, requests, waiting requests, grants and conflicts. C702 11.2.
+// Lock types: owners, requests, waiters, grants and conflicts (C702 11.2).
 import type { Ipv4 } from '../base/addresses.ts';
 import { type HeldRange, type Range, sameRange } from './byte-ranges.ts';
 
-/** Identifies a file: the same text for all clients that see the file, and never used for another file. */
+/** The same for all clients, and never reused for another file. */
 export type FileIdentity = string;
 
 /** The owner of a lock: a process of a client. */
@@ -27,15 +27,15 @@ export interface LockRequest extends Range {
   readonly state: number;
 }
 
-/** A request that waits. `Callback` has the data for telling its client. */
+/** A blocked request, with the data for its GRANTED callback. */
 export interface Waiter<Callback> extends LockRequest {
   readonly callback: Callback;
 }
 
-/** A waiting request that was granted, and whose client has not confirmed it yet. */
+/** A blocked request that was granted but not yet confirmed. */
 export interface Grant<Callback> {
   readonly waiter: Waiter<Callback>;
-  /** The ranges that the owner had locked there before. It gets them back if it does not want the lock any more. */
+  /** The owner's previous locks in this range, restored if the grant is withdrawn. */
   readonly before: readonly HeldRange[];
 }
 
@@ -46,13 +46,13 @@ export interface Conflict extends HeldRange {
 }
 
 export interface LockLimits {
-  /** Most ranges that one client may lock. */
+  /** Maximum locked ranges per client. */
   readonly perClient: number;
-  /** Most ranges of all clients. */
+  /** Maximum locked ranges in total. */
   readonly inAll: number;
-  /** Most waiting requests of one client. */
+  /** Maximum blocked requests per client. */
   readonly waitingPerClient: number;
-  /** Most waiting requests of all clients. */
+  /** Maximum blocked requests in total. */
   readonly waitingInAll: number;
 }
 
@@ -67,7 +67,7 @@ export function keyOf({ client, via, svid }: LockOwner): string {
   return `${client} ${via} ${svid}`;
 }
 
-/** Returns true if both are the same request, sent twice. */
+/** Detects a retransmission. */
 export function sameRequest(one: LockRequest, other: LockRequest): boolean {
   return one.exclusive === other.exclusive && sameRange(one, other) && sameOwner(one.owner, other.owner);
 }

@@ -1,19 +1,19 @@
-// Remembers on disk which clients hold locks, so that they can be told after a restart of the server. C702 chapter 12.
+// Persists which clients hold locks, so they can be notified after a server restart (C702 chapter 12).
 import { type Ipv4, parseIpv4 } from '../base/addresses.ts';
 import { WireError } from '../base/errors.ts';
-import { type Fields, fields, flag, text, whole } from '../base/fields.ts';
+import { type Fields, fields, flag, text, integer } from '../base/fields.ts';
 
-/** An entry of the journal. The last one for a client counts. */
+/** The last entry for a client wins. */
 export type MonitoredEntry =
   | { readonly state: number }
-  /** A client that holds locks. If `holds` is false, the client has lost them, but must still be told that the server restarted. */
+  /** If `holds` is false, the client has lost its locks but still needs a restart notification. */
   | { readonly client: Ipv4; readonly server: Ipv4; readonly holds: boolean }
   | { readonly forget: Ipv4 };
 
 /** Reads an entry of the journal. Throws `WireError` for anything else. */
 export function readMonitoredEntry(value: unknown): MonitoredEntry {
   const from = fields(value, 'entry');
-  if (from.has('state')) return { state: whole(from, 'state') };
+  if (from.has('state')) return { state: integer(from, 'state') };
   if (from.has('forget')) return { forget: readAddress(from, 'forget') };
   return { client: readAddress(from, 'client'), server: readAddress(from, 'server'), holds: flag(from, 'holds') };
 }
@@ -24,7 +24,7 @@ function readAddress(from: Fields, name: string): Ipv4 {
   return address;
 }
 
-/** The part of a journal (base/journal.ts) that is used here. */
+/** The part of a journal (base/journal/journal.ts) that is used here. */
 interface MonitoredStore {
   readonly size: number;
   readonly isLost: boolean;
@@ -33,21 +33,20 @@ interface MonitoredStore {
   compact(entries: Iterable<MonitoredEntry>): void;
 }
 
-/** A client, and the address under which it knows the server. */
+/** A client and the server address it uses. */
 interface MonitoredClient {
   readonly client: Ipv4;
   readonly server: Ipv4;
   readonly holds: boolean;
 }
 
-/** Size up to which the journal is never rewritten, in bytes. */
-const compactFrom = 65_536;
-/** Length of a long line, in bytes. */
+const minCompactBytes = 65_536;
+/** Upper estimate of a journal line's length. */
 const lineBytes = 80;
 
-/** The state after the entries of the journal. */
+/** The state replayed from the journal. */
 export class MonitoredRecord {
-  /** NSM state number of the server: odd while it runs, and another one after each start. */
+  /** The server's NSM state number: odd while running, and new on each start. */
   state = 0;
   readonly clients = new Map<Ipv4, MonitoredClient>();
 
@@ -63,18 +62,18 @@ export class MonitoredRecord {
   }
 }
 
-/** Returns the state number for a new start of the server: the next odd one. It begins again after 2^31, because NSM has a signed `int` for it. */
+/** Returns the next odd state number, wrapping at 2^31 because NSM uses a signed `int`. */
 export function nextState(state: number): number {
   return ((state + (state % 2 === 1 ? 2 : 1)) % 0x8000_0000) | 1;
 }
 
-export class Monitored {
+export class MonitoredClients {
   private readonly record: MonitoredRecord;
   private readonly store: MonitoredStore;
   /** Clients whose entry may not be on disk yet. */
   private readonly writing = new Map<Ipv4, Promise<void>>();
 
-  /** Gives the server its next state number, which is on disk when this returns. Throws the errors of the store. */
+  /** Advances the state number and writes it synchronously. Throws the store's errors. */
   constructor(record: MonitoredRecord, store: MonitoredStore) {
     this.record = record;
     this.store = store;
@@ -90,7 +89,7 @@ export class Monitored {
     return this.record.clients.values();
   }
 
-  /** Notes that a client holds locks. Settles when that is on disk; undefined if it already is. If it cannot be written, rejects and drops the note. */
+  /** Records that a client holds locks. Resolves once on disk, or returns undefined if it already is. A write failure rejects and drops the record. */
   hold(client: Ipv4, server: Ipv4): Promise<void> | undefined {
     const known = this.record.clients.get(client);
     if (known?.holds === true && known.server === server) return this.writing.get(client);
@@ -101,14 +100,14 @@ export class Monitored {
     return written;
   }
 
-  /** Notes that a client has lost its locks, but must still be told of the restart. */
-  lose(client: Ipv4): void {
+  /** The client still needs a restart notification. */
+  markLocksLost(client: Ipv4): void {
     const known = this.record.clients.get(client);
-    if (known?.holds === true) this.note({ ...known, holds: false });
+    if (known?.holds === true) this.appendEntry({ ...known, holds: false });
   }
 
   forget(client: Ipv4): void {
-    if (this.record.clients.has(client)) this.note({ forget: client });
+    if (this.record.clients.has(client)) this.appendEntry({ forget: client });
   }
 
   holds(client: Ipv4): boolean {
@@ -117,7 +116,7 @@ export class Monitored {
 
   private async write(entry: MonitoredClient): Promise<void> {
     try {
-      this.note(entry);
+      this.appendEntry(entry);
       await this.store.stable();
     } catch (error) {
       this.record.clients.delete(entry.client);
@@ -125,9 +124,9 @@ export class Monitored {
     }
   }
 
-  private note(entry: MonitoredEntry): void {
+  private appendEntry(entry: MonitoredEntry): void {
     this.store.append(entry);
     this.record.replay(entry);
-    if (this.store.isLost || this.store.size > compactFrom + 4 * lineBytes * this.record.clients.size) this.store.compact(this.record.entries());
+    if (this.store.isLost || this.store.size > minCompactBytes + 4 * lineBytes * this.record.clients.size) this.store.compact(this.record.entries());
   }
 }

@@ -1,5 +1,4 @@
-// Numbers and types of the Network Lock Manager protocol, program 100021. X/Open XNFS C702 chapters 10, 11 and 14.
-// Versions 1 and 3 have offsets of 32 bits, version 4 of 64 bits.
+// Network Lock Manager constants and types, program 100021 (X/Open XNFS C702 chapters 10, 11, 14). Offsets are 32-bit in versions 1 and 3, and 64-bit in version 4.
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { readOpaque } from '../rpc/xdr.ts';
 
@@ -33,33 +32,33 @@ export const nlmProcedures = {
 } as const;
 
 /** MAXNETOBJ_SZ: longest cookie, file handle or owner handle, in bytes. */
-const objectMax = 1024;
+const maxNetobjBytes = 1024;
 /** LM_MAXSTRLEN, and one more for LM_MAXNAMELEN. */
-export const nameMax = 1025;
+export const maxNameBytes = 1025;
 
 /** nlm4_stats by number. Versions 1 and 3 have only those before DEADLCK. */
 export const statuses = ['GRANTED', 'DENIED', 'DENIED_NOLOCKS', 'BLOCKED', 'DENIED_GRACE_PERIOD', 'DEADLCK', 'ROFS', 'STALE_FH', 'FBIG', 'FAILED'] as const;
 export type NlmStatus = (typeof statuses)[number];
 /** Number of statuses that versions 1 and 3 have. */
-export const narrowStatuses = 5;
+export const legacyStatusCount = 5;
 
-/** nlm_lock: a range of a file that a process of a client wants to lock. All buffers are views of the message. */
-export interface WantedLock {
+/** nlm_lock. All buffers are views of the message. */
+export interface NlmLock {
   readonly caller: string;
   readonly handle: Buffer;
-  /** `oh`: bytes that the client chooses, and that answers repeat. */
+  /** `oh`: opaque client data, echoed in replies. */
   readonly ownerHandle: Buffer;
   /** Identifies the process on its client; unsigned, though declared `int`. */
   readonly svid: number;
   readonly offset: bigint;
-  /** Length in bytes; 0 means to the end of the file, also after it has grown. */
+  /** In bytes; 0 means to end of file, however far it grows. */
   readonly length: bigint;
 }
 
 export interface TestArguments {
   readonly cookie: Buffer;
   readonly exclusive: boolean;
-  readonly lock: WantedLock;
+  readonly lock: NlmLock;
 }
 
 export interface CancelArguments extends TestArguments {
@@ -74,7 +73,7 @@ export interface LockArguments extends CancelArguments {
 
 export interface UnlockArguments {
   readonly cookie: Buffer;
-  readonly lock: WantedLock;
+  readonly lock: NlmLock;
 }
 
 /** The bits of fsh_mode and fsh_access. */
@@ -98,7 +97,7 @@ export interface FreeArguments {
 }
 
 /** nlm_holder: the owner of a conflicting lock. */
-export type Holder = Omit<WantedLock, 'caller' | 'handle'> & { readonly exclusive: boolean };
+export type Holder = Omit<NlmLock, 'caller' | 'handle'> & { readonly exclusive: boolean };
 
 export interface StatusResult {
   readonly cookie: Buffer;
@@ -110,30 +109,30 @@ export interface TestResult extends StatusResult {
   readonly holder?: Holder | undefined;
 }
 
-/** Largest offset that is sent to clients of versions 1 and 3, because they store it in a signed off_t. */
-const narrowMax = 0x7fff_ffffn;
+/** Clients of versions 1 and 3 store offsets in a signed off_t. */
+const maxOffset32 = 0x7fff_ffffn;
 
-export function readObject(reader: ByteReader): Buffer {
-  return readOpaque(reader, objectMax);
+export function readNetobj(reader: ByteReader): Buffer {
+  return readOpaque(reader, maxNetobjBytes);
 }
 
-/** Reads a boolean. Any number but 0 is true, because some old clients do not write booleans as XDR demands. */
+/** Treats any nonzero value as true, since some old clients violate XDR. */
 export function readFlag(reader: ByteReader): boolean {
   return reader.u32() !== 0;
 }
 
-export function readBytes(reader: ByteReader, version: NlmVersion): Pick<WantedLock, 'offset' | 'length'> {
+export function readExtent(reader: ByteReader, version: NlmVersion): Pick<NlmLock, 'offset' | 'length'> {
   if (version === 4) return { offset: reader.u64(), length: reader.u64() };
   return { offset: BigInt(reader.u32()), length: BigInt(reader.u32()) };
 }
 
-/** Writes offset and length. A range that is too large for versions 1 and 3 becomes a larger one: from the highest offset to the end. */
-export function writeBytes(writer: ByteWriter, version: NlmVersion, { offset, length }: Pick<WantedLock, 'offset' | 'length'>): void {
+/** For versions 1 and 3, a range that does not fit is widened to end of file, with its offset clamped. */
+export function writeExtent(writer: ByteWriter, version: NlmVersion, { offset, length }: Pick<NlmLock, 'offset' | 'length'>): void {
   if (version === 4) {
     writer.u64(offset);
     writer.u64(length);
     return;
   }
-  writer.u32(Number(offset > narrowMax ? narrowMax : offset));
-  writer.u32(length > narrowMax || offset + length > narrowMax ? 0 : Number(length));
+  writer.u32(Number(offset > maxOffset32 ? maxOffset32 : offset));
+  writer.u32(length > maxOffset32 || offset + length > maxOffset32 ? 0 : Number(length));
 }

@@ -8,28 +8,28 @@ export const nsmVersion = 1;
 export const nsmProcedures = { STAT: 1, MON: 2, UNMON: 3, UNMON_ALL: 4, SIMU_CRASH: 5, NOTIFY: 6 } as const;
 
 /** SM_MAXSTRLEN */
-const nameMax = 1024;
+const maxNameBytes = 1024;
 /** SM_PRIV_SIZE */
 const privateBytes = 16;
 
-/** stat_chge: the host `name` has another state number now, which is odd while the host runs. */
+/** stat_chge: a host's new state number, which is odd while it is up. */
 export interface StateChange {
   readonly name: string;
   readonly state: number;
 }
 
-/** my_id: the procedure of the local lock manager that is called at a change. */
-interface Informed {
+/** my_id: the local lock manager procedure to call on a state change. */
+interface MonitorCallback {
   readonly name: string;
   readonly program: number;
   readonly version: number;
   readonly procedure: number;
 }
 
-interface Monitoring {
+interface MonitorRequest {
   readonly name: string;
-  readonly informed: Informed;
-  /** 16 bytes that come back with the call. */
+  readonly informed: MonitorCallback;
+  /** priv: 16 opaque bytes, echoed in the callback. */
   readonly secret: Buffer;
 }
 
@@ -41,7 +41,7 @@ interface MonitorResult {
 
 /** sm_name */
 export function readName(reader: ByteReader): string {
-  return readString(reader, nameMax);
+  return readString(reader, maxNameBytes);
 }
 
 export function readStateChange(reader: ByteReader): StateChange {
@@ -53,11 +53,11 @@ export function writeStateChange(writer: ByteWriter, { name, state }: StateChang
   writer.u32(state);
 }
 
-export function readInformed(reader: ByteReader): Informed {
+export function readMonitorCallback(reader: ByteReader): MonitorCallback {
   return { name: readName(reader), program: reader.u32(), version: reader.u32(), procedure: reader.u32() };
 }
 
-function writeInformed(writer: ByteWriter, informed: Informed): void {
+function writeMonitorCallback(writer: ByteWriter, informed: MonitorCallback): void {
   writeString(writer, informed.name);
   writer.u32(informed.program);
   writer.u32(informed.version);
@@ -65,17 +65,17 @@ function writeInformed(writer: ByteWriter, informed: Informed): void {
 }
 
 /** mon_id, of UNMON; MON adds the secret. */
-export function readMonitored(reader: ByteReader): Omit<Monitoring, 'secret'> {
-  return { name: readName(reader), informed: readInformed(reader) };
+export function readMonitorId(reader: ByteReader): Omit<MonitorRequest, 'secret'> {
+  return { name: readName(reader), informed: readMonitorCallback(reader) };
 }
 
-export function readMonitoring(reader: ByteReader): Monitoring {
-  return { ...readMonitored(reader), secret: readFixedOpaque(reader, privateBytes) };
+export function readMonitorRequest(reader: ByteReader): MonitorRequest {
+  return { ...readMonitorId(reader), secret: readFixedOpaque(reader, privateBytes) };
 }
 
-export function writeMonitoring(writer: ByteWriter, { name, informed, secret }: Monitoring): void {
+export function writeMonitorRequest(writer: ByteWriter, { name, informed, secret }: MonitorRequest): void {
   writeString(writer, name);
-  writeInformed(writer, informed);
+  writeMonitorCallback(writer, informed);
   writeFixedOpaque(writer, secret);
 }
 

@@ -1,4 +1,4 @@
-// Finds, among many ranges, one that overlaps a given range: an interval tree, balanced as a treap.
+// An interval tree, balanced as a treap, for finding overlapping ranges.
 import type { Range } from './byte-ranges.ts';
 
 /** A range in the index. No two have the same `start` and `key`. */
@@ -8,12 +8,12 @@ interface Keyed extends Range {
 
 interface Branch<Item> {
   readonly item: Item;
-  /** Random, and larger than that of all branches below, so that no order of requests makes the tree deep. */
+  /** Random heap priority, so that no insertion order unbalances the tree. */
   readonly rank: number;
   left: Branch<Item> | undefined;
   right: Branch<Item> | undefined;
   /** The largest `end` in this branch. */
-  reach: bigint;
+  maxEnd: bigint;
 }
 
 type Subtree<Item> = Branch<Item> | undefined;
@@ -23,38 +23,38 @@ export class RangeIndex<Item extends Keyed> {
 
   add(item: Item): void {
     const [before, after] = split(this.root, item);
-    this.root = joined(joined(before, { item, rank: Math.random(), left: undefined, right: undefined, reach: item.end }), after);
+    this.root = merge(merge(before, { item, rank: Math.random(), left: undefined, right: undefined, maxEnd: item.end }), after);
   }
 
   delete(item: Keyed): void {
-    this.root = without(this.root, item);
+    this.root = removeItem(this.root, item);
   }
 
   /** Returns the first item that overlaps `range` and does not have the key `except`. */
   find(range: Range, except: string): Item | undefined {
-    return first(this.root, range, except);
+    return firstOverlap(this.root, range, except);
   }
 }
 
-function first<Item extends Keyed>(branch: Subtree<Item>, range: Range, except: string): Item | undefined {
-  if (branch === undefined || branch.reach < range.start) return undefined;
+function firstOverlap<Item extends Keyed>(branch: Subtree<Item>, range: Range, except: string): Item | undefined {
+  if (branch === undefined || branch.maxEnd < range.start) return undefined;
   const { item, left, right } = branch;
-  const earlier = first(left, range, except);
+  const earlier = firstOverlap(left, range, except);
   if (earlier !== undefined || item.start > range.end) return earlier;
-  return item.end >= range.start && item.key !== except ? item : first(right, range, except);
+  return item.end >= range.start && item.key !== except ? item : firstOverlap(right, range, except);
 }
 
 function isBefore(one: Keyed, other: Keyed): boolean {
   return one.start === other.start ? one.key < other.key : one.start < other.start;
 }
 
-/** Gives a branch other subtrees, and returns it. */
-function linked<Item extends Keyed>(branch: Branch<Item>, left: Subtree<Item>, right: Subtree<Item>): Branch<Item> {
+/** Also recomputes `maxEnd`. */
+function setChildren<Item extends Keyed>(branch: Branch<Item>, left: Subtree<Item>, right: Subtree<Item>): Branch<Item> {
   branch.left = left;
   branch.right = right;
-  branch.reach = branch.item.end;
-  if (left !== undefined && left.reach > branch.reach) branch.reach = left.reach;
-  if (right !== undefined && right.reach > branch.reach) branch.reach = right.reach;
+  branch.maxEnd = branch.item.end;
+  if (left !== undefined && left.maxEnd > branch.maxEnd) branch.maxEnd = left.maxEnd;
+  if (right !== undefined && right.maxEnd > branch.maxEnd) branch.maxEnd = right.maxEnd;
   return branch;
 }
 
@@ -63,17 +63,17 @@ function split<Item extends Keyed>(branch: Subtree<Item>, at: Keyed): readonly [
   if (branch === undefined) return [undefined, undefined];
   const isEarly = isBefore(branch.item, at);
   const [before, after] = split(isEarly ? branch.right : branch.left, at);
-  return isEarly ? [linked(branch, branch.left, before), after] : [before, linked(branch, after, branch.right)];
+  return isEarly ? [setChildren(branch, branch.left, before), after] : [before, setChildren(branch, after, branch.right)];
 }
 
-function joined<Item extends Keyed>(before: Subtree<Item>, after: Subtree<Item>): Subtree<Item> {
+function merge<Item extends Keyed>(before: Subtree<Item>, after: Subtree<Item>): Subtree<Item> {
   if (before === undefined || after === undefined) return before ?? after;
-  return before.rank > after.rank ? linked(before, before.left, joined(before.right, after)) : linked(after, joined(before, after.left), after.right);
+  return before.rank > after.rank ? setChildren(before, before.left, merge(before.right, after)) : setChildren(after, merge(before, after.left), after.right);
 }
 
-function without<Item extends Keyed>(branch: Subtree<Item>, item: Keyed): Subtree<Item> {
+function removeItem<Item extends Keyed>(branch: Subtree<Item>, item: Keyed): Subtree<Item> {
   if (branch === undefined) return undefined;
   const { left, right } = branch;
-  if (isBefore(item, branch.item)) return linked(branch, without(left, item), right);
-  return isBefore(branch.item, item) ? linked(branch, left, without(right, item)) : joined(left, right);
+  if (isBefore(item, branch.item)) return setChildren(branch, removeItem(left, item), right);
+  return isBefore(branch.item, item) ? setChildren(branch, left, removeItem(right, item)) : merge(left, right);
 }

@@ -1,22 +1,22 @@
-// The types of calls to RPC programs of other machines, and of their outcomes.
+// Types for outgoing RPC calls and their results.
 import type { Ipv4 } from '../base/addresses.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { DecodedReply, RemoteProcedure } from '../rpc/client-message.ts';
 import type { Transport } from '../rpc/program.ts';
 
 export interface RemoteCall extends RemoteProcedure {
-  /** The address of this machine from which the call is sent, and by which the other machine knows it. */
+  /** Source address, by which the peer knows this server. */
   readonly from: Ipv4;
   readonly to: Ipv4;
   /** The transports to try, in this order, until one works. */
   readonly transports: readonly Transport[];
-  /** Allows to try the next transport although the call may have arrived by the one before. */
+  /** Allows trying the next transport even if the call may already have arrived. */
   readonly repeatable: boolean;
   readonly args: (writer: ByteWriter) => void;
 }
 
-/** `repeated`: the call was sent, and possibly done, more than once. `arrived`: the call may have been done although there is no answer. */
-export type RemoteAnswer =
+/** `repeated`: the call may have executed more than once. `arrived`: it may have executed despite the missing reply. */
+export type RemoteReply =
   | { readonly kind: 'answered'; readonly results: ByteReader; readonly repeated: boolean }
   | { readonly kind: 'unanswered'; readonly reason: string; readonly arrived: boolean };
 
@@ -27,6 +27,6 @@ export type CallOutcome =
 export interface CallTransport {
   /** Never rejects. */
   readonly call: (call: RemoteCall, port: number) => Promise<CallOutcome>;
-  /** Ends the calls that are under way. */
+  /** Aborts pending calls. */
   readonly close: () => void;
 }

@@ -5,14 +5,14 @@ import { writeBool, writeOpaque } from '../rpc/xdr.ts';
 import {
   type NlmStatus,
   type NlmVersion,
-  narrowStatuses,
-  readBytes,
+  legacyStatusCount,
+  readExtent,
   readFlag,
-  readObject,
+  readNetobj,
   type StatusResult,
   statuses,
   type TestResult,
-  writeBytes,
+  writeExtent,
 } from './nlm.ts';
 
 function readStatus(reader: ByteReader): NlmStatus {
@@ -22,16 +22,16 @@ function readStatus(reader: ByteReader): NlmStatus {
   return status;
 }
 
-/** Writes a status. As in lockd, a status that versions 1 and 3 do not have becomes DENIED_NOLOCKS, with which the client gives up. */
+/** As in lockd, a status unknown to versions 1 and 3 becomes DENIED_NOLOCKS (DEADLCK becomes DENIED). */
 function writeStatus(writer: ByteWriter, version: NlmVersion, status: NlmStatus): void {
   const number = statuses.indexOf(status);
-  if (version === 4 || number < narrowStatuses) writer.u32(number);
+  if (version === 4 || number < legacyStatusCount) writer.u32(number);
   else writer.u32(statuses.indexOf(status === 'DEADLCK' ? 'DENIED' : 'DENIED_NOLOCKS'));
 }
 
 /** Reads nlm_res, the result of all procedures but TEST and SHARE, also a client's answer to GRANTED. */
 export function readStatusResult(reader: ByteReader): StatusResult {
-  return { cookie: readObject(reader), status: readStatus(reader) };
+  return { cookie: readNetobj(reader), status: readStatus(reader) };
 }
 
 export function writeStatusResult(writer: ByteWriter, version: NlmVersion, { cookie, status }: StatusResult): void {
@@ -44,8 +44,8 @@ export function readTestResult(reader: ByteReader, version: NlmVersion): TestRes
   if (status !== 'DENIED') return { cookie, status };
   const exclusive = readFlag(reader);
   const svid = reader.u32();
-  const ownerHandle = readObject(reader);
-  return { cookie, status, holder: { exclusive, svid, ownerHandle, ...readBytes(reader, version) } };
+  const ownerHandle = readNetobj(reader);
+  return { cookie, status, holder: { exclusive, svid, ownerHandle, ...readExtent(reader, version) } };
 }
 
 /** Writes nlm_testres. DENIED must contain the conflicting lock; if that is unknown, DENIED_NOLOCKS is written instead. */
@@ -58,7 +58,7 @@ export function writeTestResult(writer: ByteWriter, version: NlmVersion, { cooki
   writeBool(writer, holder.exclusive);
   writer.u32(holder.svid);
   writeOpaque(writer, holder.ownerHandle);
-  writeBytes(writer, version, holder);
+  writeExtent(writer, version, holder);
 }
 
 /** Reads nlm_shareres. Its sequence number has no meaning (C702 11.2.8). */

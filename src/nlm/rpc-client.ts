@@ -1,51 +1,49 @@
-// Calls RPC programs of other machines: finds the program's port, sends the call and waits for the answer.
+// RPC client with port mapper lookup.
 import type { ByteReader } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 import { portmapPort } from '../rpc/portmap/mappings.ts';
 import type { Transport } from '../rpc/program.ts';
-import { Turns } from './call-turns.ts';
-import { openTcpCalls } from './calls-by-tcp.ts';
-import { openUdpCalls } from './calls-by-udp.ts';
+import { CallLimiter } from './call-limiter.ts';
+import { openTcpCalls } from './tcp-client.ts';
+import { openUdpCalls } from './udp-client.ts';
 import { getPort, readPort, writeGetPort } from './get-port.ts';
-import type { CallOutcome, RemoteAnswer, RemoteCall } from './remote-call.ts';
+import type { CallOutcome, RemoteReply, RemoteCall } from './remote-call.ts';
 
 interface RpcClientOptions {
-  /** Port of the port mappers; other than 111 in tests only. */
+  /** Overrides port 111, for tests. */
   readonly portmapPort?: number;
-  /** Factor for all times, for tests. */
+  /** Multiplies all timeouts, for tests. */
   readonly pace?: number;
 }
 
 export interface RpcClient {
   /** Never rejects. */
-  call(call: RemoteCall): Promise<RemoteAnswer>;
+  call(call: RemoteCall): Promise<RemoteReply>;
   close(): void;
 }
 
-/** Time for which a port is used without asking the port mapper again, in milliseconds. */
-const portLifetime = 60_000;
-/** Time for which the port mapper is not asked again after it did not find a program, in milliseconds. */
-const absenceLifetime = 3000;
-/** Most ports that are remembered: those of two programs on some thousand machines. */
-const portsMax = 8192;
-/** Limits for calls that are under way at once, and for those that wait, by machine and in all. */
-const turnLimits = { underWay: 512, underWayPerPeer: 16, waitingPerPeer: 2048 } as const;
+const portCacheTtlMs = 60_000;
+/** How long a failed lookup is cached. */
+const negativeCacheTtlMs = 3000;
+/** Enough for two programs on a few thousand machines. */
+const maxCachedPorts = 8192;
+const callLimits = { underWay: 512, underWayPerPeer: 16, waitingPerPeer: 2048 } as const;
 
-interface KnownPort {
+interface CachedPort {
   readonly port: Promise<number | undefined>;
   until: number;
 }
 
 export function openRpcClient({ portmapPort: mapperPort = portmapPort, pace = 1 }: RpcClientOptions = {}): RpcClient {
-  const ways = { udp: openUdpCalls(pace), tcp: openTcpCalls(pace) };
-  const ports = new Map<string, KnownPort>();
-  const turns = new Turns(turnLimits);
+  const clients = { udp: openUdpCalls(pace), tcp: openTcpCalls(pace) };
+  const ports = new Map<string, CachedPort>();
+  const limiter = new CallLimiter(callLimits);
   let closed = false;
 
-  async function askPort(call: RemoteCall, transport: Transport): Promise<number | undefined> {
-    const question: RemoteCall = { ...call, ...getPort, args: (writer) => writeGetPort(writer, call, transport) };
-    for (const way of [ways.udp, ways.tcp]) {
-      const answered = await way.call(question, mapperPort);
+  async function queryPort(call: RemoteCall, transport: Transport): Promise<number | undefined> {
+    const query: RemoteCall = { ...call, ...getPort, args: (writer) => writeGetPort(writer, call, transport) };
+    for (const client of [clients.udp, clients.tcp]) {
+      const answered = await client.call(query, mapperPort);
       if (answered.kind === 'reply') return portIn(answered.reply.results);
     }
     return undefined;
@@ -55,42 +53,39 @@ export function openRpcClient({ portmapPort: mapperPort = portmapPort, pace = 1 
     const key = portKey(call, transport);
     const known = ports.get(key);
     if (known !== undefined && known.until > performance.now()) return known.port;
-    const found: KnownPort = { port: askPort(call, transport), until: Number.POSITIVE_INFINITY };
+    const found: CachedPort = { port: queryPort(call, transport), until: Number.POSITIVE_INFINITY };
     void found.port.then((port) => {
-      found.until = performance.now() + (port === undefined ? absenceLifetime * pace : portLifetime);
+      found.until = performance.now() + (port === undefined ? negativeCacheTtlMs * pace : portCacheTtlMs);
     });
     ports.delete(key);
     ports.set(key, found);
     for (const oldest of ports.keys()) {
-      if (ports.size <= portsMax) break;
+      if (ports.size <= maxCachedPorts) break;
       ports.delete(oldest);
     }
     return found.port;
   }
 
-  /**
-   * Sends a call by one transport; undefined if the program has no port there. If a remembered port refuses the call, asks the port mapper again, because a
-   * client that was restarted may have another port.
-   */
-  async function attemptBy(call: RemoteCall, transport: Transport): Promise<CallOutcome | undefined> {
+  /** Returns undefined if the program is not registered for this transport. If a cached port refuses the call, looks it up again, since the client may have restarted. */
+  async function tryTransport(call: RemoteCall, transport: Transport): Promise<CallOutcome | undefined> {
     const key = portKey(call, transport);
-    const remembered = ports.get(key)?.port;
+    const cached = ports.get(key)?.port;
     const port = await portOf(call, transport);
     if (port === undefined || closed) return undefined;
-    const result = await ways[transport].call(call, port);
+    const result = await clients[transport].call(call, port);
     if (result.kind === 'reply' && result.reply.results !== undefined) return result;
     const known = ports.get(key)?.port;
     ports.delete(key);
     const arrived = result.kind === 'none' && result.arrived;
-    if (!arrived && !closed && known !== undefined && known === remembered) return attemptBy(call, transport);
+    if (!arrived && !closed && known !== undefined && known === cached) return tryTransport(call, transport);
     return result.kind === 'none' ? result : { kind: 'none', reason: `refused by ${transport} port ${port}`, arrived };
   }
 
-  async function attempt(call: RemoteCall): Promise<RemoteAnswer> {
+  async function attempt(call: RemoteCall): Promise<RemoteReply> {
     let reason = `no program ${call.program} version ${call.version} at ${call.to}, or no port mapper`;
     let arrived = false;
     for (const transport of call.transports) {
-      const result = await attemptBy(call, transport);
+      const result = await tryTransport(call, transport);
       if (result?.kind === 'reply' && result.reply.results !== undefined) {
         return { kind: 'answered', results: result.reply.results, repeated: result.repeated || arrived };
       }
@@ -104,12 +99,12 @@ export function openRpcClient({ portmapPort: mapperPort = portmapPort, pace = 1 
 
   return {
     call: (call) =>
-      (closed ? undefined : turns.take(call.to, () => attempt(call))) ??
-      Promise.resolve({ kind: 'unanswered', reason: closed ? 'the server ends' : 'too many calls wait', arrived: false }),
+      (closed ? undefined : limiter.take(call.to, () => attempt(call))) ??
+      Promise.resolve({ kind: 'unanswered', reason: closed ? 'the server is shutting down' : 'too many calls are queued', arrived: false }),
     close: () => {
       closed = true;
-      ways.udp.close();
-      ways.tcp.close();
+      clients.udp.close();
+      clients.tcp.close();
     },
   };
 }

@@ -10,9 +10,9 @@ import type { Program } from '../rpc/program.ts';
 import { ReplyCache } from '../rpc/reply-cache.ts';
 import { type RpcServerOptions, type RpcService, startRpcServer } from '../rpc/server.ts';
 import { openCheckedJournal } from '../tree/checked-journal.ts';
-import type { LockDependencies, LockQuestions, Timers } from './dependencies.ts';
+import type { LockDependencies, LockAccessChecks, Timers } from './dependencies.ts';
 import { LockService } from './lock-service.ts';
-import { Monitored, MonitoredRecord, readMonitoredEntry } from './monitored.ts';
+import { MonitoredClients, MonitoredRecord, readMonitoredEntry } from './monitored.ts';
 import { nlm } from './procedures.ts';
 import { openRpcClient, type RpcClient } from './rpc-client.ts';
 import { statd } from './statd.ts';
@@ -27,10 +27,10 @@ const limits: Partial<RpcLimits> = { recordBytes: 8192, connections: 4096, conne
 interface LocksOptions {
   /** Journal of the clients that hold locks: `state/locks-monitored`. */
   readonly path: string;
-  readonly questions: LockQuestions;
+  readonly callbacks: LockAccessChecks;
   readonly log: Log;
   readonly timers?: Timers;
-  /** Calls clients; tests have their own. */
+  /** Client for callbacks; replaceable in tests. */
   readonly caller?: RpcClient;
   /** Length of the grace period, in milliseconds. */
   readonly graceTime?: number;
@@ -51,8 +51,8 @@ export const systemTimers: Timers = {
   },
 };
 
-/** Reads which clients held locks, and begins to tell them of the restart. A damaged line of the journal is logged and left out. Throws system errors. */
-export function openLocks({ path, questions, log, timers = systemTimers, caller = openRpcClient(), graceTime }: LocksOptions): Locks {
+/** Loads the previous lock holders and starts notifying them of the restart. Logs and skips damaged journal lines. Throws system errors. */
+export function openLocks({ path, callbacks, log, timers = systemTimers, caller = openRpcClient(), graceTime }: LocksOptions): Locks {
   const record = new MonitoredRecord();
   const damaged: FarmError[] = [];
   const journal = openCheckedJournal(
@@ -63,11 +63,11 @@ export function openLocks({ path, questions, log, timers = systemTimers, caller 
   );
   if (damaged[0] !== undefined) {
     log('error', 'nlm.damaged', { error: damaged[0].message, lines: damaged.length, remedy: 'restart nodes whose programs wait for locks' });
-    // Clients notice a restart by a new state number. The time is larger than a number that was counted up from 0.
+    // Clients detect a restart by a new state number. The current time exceeds any lost counter value.
     if (record.state === 0) record.state = Math.floor(timers.now() / 1000) % 2 ** 31;
   }
-  const monitored = new Monitored(record, journal);
-  const dependencies: LockDependencies = { questions, timers, log, call: (call) => caller.call(call) };
+  const monitored = new MonitoredClients(record, journal);
+  const dependencies: LockDependencies = { callbacks, timers, log, call: (call) => caller.call(call) };
   const service = new LockService({ dependencies, monitored, firstCookie: randomInt(2 ** 32), graceTime });
   const close = async () => {
     service.close();
@@ -85,7 +85,7 @@ interface LockServerOptions {
   /** Port of the lock manager; 0 takes any free one. */
   readonly nlmPort?: number;
   readonly nsmPort?: number;
-  /** Accepts calls to the lock manager from source ports below 1024 only, as NFS does. The status monitor accepts all, because sm-notify(8) uses any port. */
+  /** Requires a source port below 1024 for NLM, as for NFS. NSM accepts any port, because of sm-notify(8). */
   readonly privileged: boolean;
   readonly log: Log;
 }

@@ -20,11 +20,11 @@ export interface ShareLimits {
 
 const defaultShareLimits: ShareLimits = { perClient: 1024, inAll: 16_384 };
 
-type Kept = Pick<Share, 'client' | 'mode' | 'access'>;
+type StoredShare = Pick<Share, 'client' | 'mode' | 'access'>;
 
 export class ShareTable {
   private readonly limits: ShareLimits;
-  private readonly files = new Map<FileIdentity, Map<string, Kept>>();
+  private readonly files = new Map<FileIdentity, Map<string, StoredShare>>();
   private readonly perClient = new Map<Ipv4, number>();
   private count = 0;
 
@@ -40,7 +40,7 @@ export class ShareTable {
   share(share: Share): 'granted' | 'denied' | 'full' {
     const { file, client, mode, access } = share;
     const own = keyOf(share);
-    const shares = this.files.get(file) ?? new Map<string, Kept>();
+    const shares = this.files.get(file) ?? new Map<string, StoredShare>();
     for (const [key, other] of shares) if (key !== own && ((access & other.mode) !== 0 || (mode & other.access) !== 0)) return 'denied';
     if (!shares.has(own)) {
       if (this.held(client) >= this.limits.perClient || this.count >= this.limits.inAll) return 'full';

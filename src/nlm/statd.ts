@@ -1,9 +1,8 @@
-// The status monitor as an RPC program: clients report here that they were restarted. C702 12.
-// It refuses to monitor hosts for others.
+// The NSM RPC program (C702 12). Accepts restart notifications from clients, but refuses monitoring requests.
 import type { Body } from '../rpc/message.ts';
 import { nullProcedure, type Procedure, type Program, voidBody } from '../rpc/program.ts';
 import type { LockService } from './lock-service.ts';
-import { nsmProcedures, nsmProgram, nsmVersion, readInformed, readMonitored, readMonitoring, readName, readStateChange, writeMonitorResult } from './nsm.ts';
+import { nsmProcedures, nsmProgram, nsmVersion, readMonitorCallback, readMonitorId, readMonitorRequest, readName, readStateChange, writeMonitorResult } from './nsm.ts';
 
 export function statd(service: LockService): Program {
   const table: Procedure[] = [nullProcedure];
@@ -18,21 +17,21 @@ export function statd(service: LockService): Program {
     return refused;
   });
   define('MON', (_caller, args) => {
-    readMonitoring(args);
+    readMonitorRequest(args);
     return refused;
   });
   define('UNMON', (_caller, args) => {
-    readMonitored(args);
+    readMonitorId(args);
     return state;
   });
   define('UNMON_ALL', (_caller, args) => {
-    readInformed(args);
+    readMonitorCallback(args);
     return state;
   });
   // SIMU_CRASH does nothing, because with it one datagram could make the server forget all locks.
   define('SIMU_CRASH', () => voidBody);
   define('NOTIFY', ({ client }, args) => {
-    // The client is known by its address, not by the name in the call, so that no client can free the locks of another.
+    // Identify the client by address, not by the name it sends, so it cannot free another's locks.
     service.restarted(client, readStateChange(args).state);
     return voidBody;
   });

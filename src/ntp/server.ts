@@ -1,24 +1,24 @@
-// Tells nodes the server's time by SNTP, so that their clocks agree with the times of the files that they write.
+// SNTP server that keeps node clocks consistent with NFS file timestamps.
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
-import { FarmError, sentence } from '../base/errors.ts';
+import { FarmError, errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { openUdp } from '../base/network/datagrams.ts';
 import type { Service } from '../base/service.ts';
-import { ntpAnswer } from './answer.ts';
+import { buildNtpReply } from './reply.ts';
 
 export const ntpPort = 123;
 
-/** Starts the service. Logs why and returns undefined if the port cannot be had: nodes boot without it, and chrony or ntpd may answer there. */
+/** Logs and returns undefined if the port is unavailable. Nodes boot without it, and chrony or ntpd may be serving it. */
 export async function startNtpServer(address: Ipv4, clock: Clock, log: Log): Promise<Service | undefined> {
   try {
     const socket = await openUdp({ address, port: ntpPort });
     const failed = (error: Error | null): void => {
-      if (error !== null) log('debug', 'ntp.unsent', { error: sentence(error) });
+      if (error !== null) log('debug', 'ntp.unsent', { error: errorMessage(error) });
     };
     socket.on('error', failed).on('message', (request, from) => {
-      const answer = ntpAnswer(request, clock.now());
-      if (answer !== undefined && from.port !== 0) socket.send(answer, from.port, from.address, failed);
+      const reply = buildNtpReply(request, clock.now());
+      if (reply !== undefined && from.port !== 0) socket.send(reply, from.port, from.address, failed);
     });
     return { name: 'ntp', sockets: [`udp ${address}:${ntpPort}`], close: () => new Promise((closed) => socket.close(closed)) };
   } catch (error) {

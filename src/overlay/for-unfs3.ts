@@ -1,6 +1,4 @@
-// Renames rendered overlay files so that another NFS server, unfs3, gives each node the same files as farm does.
-// unfs3 knows fewer tags than farm: host names, addresses and $$CLIENT$$ (its tags(7)), but no profiles, MAC addresses, networks or users.
-// So this finds the version that farm would give to each client, and stores it under a tag that unfs3 knows.
+// Retags rendered overlay files so that unfs3 serves each node the same files as farm. unfs3's tags(7) cover host names, addresses and $$CLIENT$$, but not profiles, MAC addresses, networks or users, so each client's version is resolved in advance.
 import { FarmError } from '../base/errors.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { TagIndex } from '../tree/tags/tag-index.ts';
@@ -15,11 +13,7 @@ interface Directory {
   readonly plain: Map<string, 'single' | 'versions'>;
 }
 
-/**
- * Returns `files` under names for unfs3, sorted by path. A file that all `clients` get becomes `name$$CLIENT$$`. A file that only one gets becomes
- * `name$$HOST=...$$` if its version was chosen by host name, and else `name$$IP=...$$`. Directories without tags keep their names, because they are merged
- * with those of the image. Throws `FarmError` `render.user` for versions of users, and `overlay.clash` if a name is both a file and a directory.
- */
+/** Returns the retagged files, sorted by path. Files common to all `clients` become `name$$CLIENT$$`. Per-client files get `$$HOST=...$$` if selected by host name, otherwise `$$IP=...$$`. Untagged directories keep their names, to merge with the image. Throws `FarmError` `render.user` for per-user versions, or `overlay.clash` if a name is both file and directory. */
 export function overlayForUnfs3(files: readonly OverlayFile[], clients: readonly TagClient[]): readonly OverlayFile[] {
   const folded: OverlayFile[] = [];
   fold(directoryOf(files), '', clients, folded);
@@ -29,11 +23,11 @@ export function overlayForUnfs3(files: readonly OverlayFile[], clients: readonly
 /** Returns the files that one client gets, by plain path. */
 export function filesOfClient(files: readonly OverlayFile[], client: TagClient): ReadonlyMap<string, OverlayFile> {
   const found = new Map<string, OverlayFile>();
-  const walk = ({ names, plain: seen }: Directory, above: string): void => {
+  const walk = ({ names, plain: seen }: Directory, parentPath: string): void => {
     for (const plain of seen.keys()) {
       const entry = names.resolve(plain, client);
-      if (entry?.kind === 'directory') walk(entry, `${above}${plain}/`);
-      else if (entry !== undefined) found.set(`${above}${plain}`, entry.file);
+      if (entry?.kind === 'directory') walk(entry, `${parentPath}${plain}/`);
+      else if (entry !== undefined) found.set(`${parentPath}${plain}`, entry.file);
     }
   };
   walk(directoryOf(files), '');
@@ -46,25 +40,25 @@ function directoryOf(files: readonly OverlayFile[]): Directory {
   for (const file of files) {
     const slash = file.path.lastIndexOf('/');
     const name = file.path.slice(slash + 1);
-    const above = slash < 0 ? '' : file.path.slice(0, slash);
-    let at = known.get(above);
+    const parentPath = slash < 0 ? '' : file.path.slice(0, slash);
+    let at = known.get(parentPath);
     if (at === undefined) {
-      at = above.split('/').reduce((directory, part) => below(directory, part, file), root);
-      known.set(above, at);
+      at = parentPath.split('/').reduce((directory, part) => ensureSubdirectory(directory, part, file), root);
+      known.set(parentPath, at);
     }
-    if (at.names.raw.has(name)) throw twofold(file);
+    if (at.names.raw.has(name)) throw nameClashError(file);
     add(at, name, { kind: 'file', file });
   }
   return root;
 }
 
-function below(directory: Directory, name: string, file: OverlayFile): Directory {
-  const there = directory.names.raw.get(name);
-  if (there?.kind === 'file') throw twofold(file);
-  if (there !== undefined) return there;
-  const made: Directory = { kind: 'directory', names: new TagIndex(), plain: new Map() };
-  add(directory, name, made);
-  return made;
+function ensureSubdirectory(directory: Directory, name: string, file: OverlayFile): Directory {
+  const existing = directory.names.raw.get(name);
+  if (existing?.kind === 'file') throw nameClashError(file);
+  if (existing !== undefined) return existing;
+  const created: Directory = { kind: 'directory', names: new TagIndex(), plain: new Map() };
+  add(directory, name, created);
+  return created;
 }
 
 function add({ names, plain }: Directory, name: string, entry: Entry): void {
@@ -75,26 +69,26 @@ function add({ names, plain }: Directory, name: string, entry: Entry): void {
   plain.set(seen, tagged === undefined && !plain.has(seen) ? 'single' : 'versions');
 }
 
-function twofold({ path, origin }: OverlayFile): FarmError {
+function nameClashError({ path, origin }: OverlayFile): FarmError {
   return new FarmError('overlay.clash', `${origin ?? path}: there is a file and a directory of this name`, 'rename one of them');
 }
 
-function fold({ names, plain: seen }: Directory, above: string, clients: readonly TagClient[], folded: OverlayFile[]): void {
+function fold({ names, plain: seen }: Directory, parentPath: string, clients: readonly TagClient[], folded: OverlayFile[]): void {
   if (names.byUser) {
-    const message = `/${above.slice(0, -1)} has versions for users, which only farm serve knows`;
+    const message = `/${parentPath.slice(0, -1)} has versions for users, which only farm serve knows`;
     throw new FarmError('render.user', message, 'take the $$UID=...$$ or $$GID=...$$ away');
   }
-  const put = (entry: Entry, path: string, reached: readonly TagClient[]): void => {
-    if (entry.kind === 'directory') fold(entry, `${path}/`, reached, folded);
+  const put = (entry: Entry, path: string, recipients: readonly TagClient[]): void => {
+    if (entry.kind === 'directory') fold(entry, `${path}/`, recipients, folded);
     else folded.push({ ...entry.file, path });
   };
   for (const [plain, kind] of seen) {
     const single = kind === 'single' ? names.raw.get(plain) : undefined;
-    if (single !== undefined && clients.length > 0) put(single, `${above}${plain}${single.kind === 'file' ? '$$CLIENT$$' : ''}`, clients);
-    else foldName(names, plain, clients, (entry, suffix, reached) => put(entry, `${above}${plain}${suffix}`, reached));
+    if (single !== undefined && clients.length > 0) put(single, `${parentPath}${plain}${single.kind === 'file' ? '$$CLIENT$$' : ''}`, clients);
+    else foldName(names, plain, clients, (entry, suffix, recipients) => put(entry, `${parentPath}${plain}${suffix}`, recipients));
   }
   // Names with ALWAYS and CREATE stay as they are: unfs3 knows both.
-  for (const [name, entry] of names.raw) if (parseDirective(name) !== undefined) put(entry, `${above}${name}`, clients);
+  for (const [name, entry] of names.raw) if (parseDirective(name) !== undefined) put(entry, `${parentPath}${name}`, clients);
 }
 
 /** Calls `put` for each version of one name, with its new tag and the clients that get it. */
@@ -102,17 +96,17 @@ function foldName(
   names: TagIndex<Entry>,
   plain: string,
   clients: readonly TagClient[],
-  put: (entry: Entry, tag: string, reached: readonly TagClient[]) => void,
+  put: (entry: Entry, tag: string, recipients: readonly TagClient[]) => void,
 ): void {
   const stored = clients.map((client) => names.stored(plain, client));
   const entries = stored.map((name) => (name === undefined ? undefined : names.raw.get(name)));
-  const alike = entries.every((entry) => isSame(entries[0], entry));
-  // Files of a single client get a tag for this client alone, because other clients might get other files and must not get its host key.
-  const common = alike && clients.length > 1 ? stored[0] : commonName(plain, stored);
+  const allEqual = entries.every((entry) => isSame(entries[0], entry));
+  // A lone client's files still get its own tag, so that other clients cannot get its host key.
+  const common = allEqual && clients.length > 1 ? stored[0] : commonName(plain, stored);
   const shared = common === undefined ? undefined : names.raw.get(common);
   if (shared !== undefined) {
-    const isImages = shared.kind === 'directory' && common === plain;
-    put(shared, isImages ? '' : '$$CLIENT$$', alike ? clients : clients.filter((_, index) => stored[index] === common));
+    const mergesWithImage = shared.kind === 'directory' && common === plain;
+    put(shared, mergesWithImage ? '' : '$$CLIENT$$', allEqual ? clients : clients.filter((_, index) => stored[index] === common));
   }
   for (const [index, client] of clients.entries()) {
     const name = stored[index];
@@ -121,7 +115,7 @@ function foldName(
   }
 }
 
-/** Returns the stored name that clients without a version of their own get; undefined if there is no such client. */
+/** Returns the fallback version's stored name, if any client uses it. */
 function commonName(plain: string, stored: readonly (string | undefined)[]): string | undefined {
   return stored.find((name) => name === plain || (name !== undefined && parseTaggedName(name)?.tag.kind === 'client'));
 }
@@ -132,7 +126,7 @@ function ownTag(stored: string, client: TagClient): string {
   return kind === 'host' || kind === 'glob' ? `$$HOST=${client.host}$$` : `$$IP=${client.address}$$`;
 }
 
-/** Returns true for one entry, and for two files that a client cannot tell apart. */
+/** Whether two entries look identical to a client. */
 function isSame(a: Entry | undefined, b: Entry | undefined): boolean {
   if (a === b) return a !== undefined;
   if (a?.kind !== 'file' || b?.kind !== 'file') return false;

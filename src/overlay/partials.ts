@@ -1,7 +1,7 @@
-// Puts every use of a partial of a Handlebars template into a block of its own, whose helper can count the work.
+// Wraps each Handlebars partial call in a block helper that enforces the rendering limits.
 import type {} from 'handlebars';
 
-/** Changes `program` and everything in it. `helper` is the name of a helper that prints its block. */
+/** Rewrites `program` in place, recursively. `helper` must render its block. */
 export function wrapPartials(program: hbs.AST.Program, helper: string): void {
   program.body = program.body.map((statement) => {
     for (const part of programsOf(statement)) wrapPartials(part, helper);
@@ -9,7 +9,7 @@ export function wrapPartials(program: hbs.AST.Program, helper: string): void {
   });
 }
 
-/** Returns the blocks of a statement: of an `if`, of a partial with a block, and of the definition of a partial. */
+/** Returns the nested blocks of an `if`, a partial block or an inline partial. */
 function programsOf(statement: hbs.AST.Statement): readonly hbs.AST.Program[] {
   const { program, inverse }: { readonly program?: hbs.AST.Program; readonly inverse?: hbs.AST.Program } = Object(statement);
   return [program, inverse].filter((part) => part !== undefined && part !== null);
@@ -21,5 +21,5 @@ function wrapped(statement: hbs.AST.Statement, helper: string): hbs.AST.BlockSta
   const path: hbs.AST.PathExpression = { type: 'PathExpression', data: false, depth: 0, parts: [helper], original: helper, loc };
   const program: hbs.AST.Program = { type: 'Program', body: [statement], blockParams: [], loc };
   const block = { type: 'BlockStatement', path, params: [], hash: { type: 'Hash', pairs: [], loc }, program, loc } as const;
-  return { ...block, openStrip: strip, inverseStrip: strip, closeStrip: strip } as unknown as hbs.AST.BlockStatement; // the type wants an `inverse`, which may be missing
+  return { ...block, openStrip: strip, inverseStrip: strip, closeStrip: strip } as unknown as hbs.AST.BlockStatement; // the type requires `inverse`, which is optional at run time
 }

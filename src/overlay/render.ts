@@ -1,12 +1,12 @@
-// Renders the templates of overlays (`.hbs`, Handlebars) for the farm or for each node; other files stay as they are.
-import { FarmError, sentence } from '../base/errors.ts';
-import { keptBytes } from '../base/kept-text.ts';
+// Renders overlay templates (`.hbs`, Handlebars) per farm or per node. Other files pass through unchanged.
+import { FarmError, errorMessage } from '../base/errors.ts';
+import { encodeLossless } from '../base/lossless-text.ts';
 import type { OverlayFile } from '../tree/graft.ts';
-import { pathFault } from '../tree/tags/overlay-path.ts';
+import { overlayPathError } from '../tree/tags/overlay-path.ts';
 import { parseTaggedName } from '../tree/tags/tags.ts';
 import { compileStrictly, Omitted, type Template } from './strict-handlebars.ts';
 import { readTemplateFile, type TemplateFile } from './template-file.ts';
-import { TooLarge } from './work-limits.ts';
+import { RenderLimitError } from './work-limits.ts';
 
 /** A file of an overlay directory. */
 export interface OverlaySource {
@@ -21,25 +21,21 @@ export interface OverlaySource {
   readonly size: number;
 }
 
-/** The values that templates can use; they are the same for all templates of a farm. */
+/** Values available to all templates of a farm. */
 export interface RenderContext {
   readonly farm: object;
-  /** Values of people for their own templates. A node's own are those of `vars` there. */
+  /** User-defined variables. In per-node templates the node's `vars` replace them. */
   readonly vars?: object;
   readonly nodes: readonly (object & { readonly name: string; readonly vars?: object })[];
   readonly users?: readonly (object & { readonly name: string })[];
   readonly groups?: readonly (object & { readonly name: string })[];
-  /** Members of groups, besides those who have the group as their primary one. */
+  /** Supplementary group memberships. */
   readonly memberships?: readonly { readonly user: string; readonly group: string }[];
 }
 
 export const templateSuffix = '.hbs';
 
-/**
- * Renders all sources. A template with `node` in its name is rendered for each node; one with `user`, `group` or `membership`, for each of these; all
- * others once. The result is sorted by path, so that equal inputs give equal outputs. Throws `FarmError` `overlay.render` with file, line and node if a
- * template uses a value that does not exist, instead of rendering an empty text.
- */
+/** Renders a template once per `node`, `user`, `group` or `membership` if its name refers to one, otherwise once. Sorts by path for reproducibility. An undefined value throws `FarmError` `overlay.render` with file, line and node. */
 export function renderOverlay(sources: readonly OverlaySource[], context: RenderContext): readonly OverlayFile[] {
   const files = new Map<string, OverlayFile>();
   const render = sourceRenderer(context);
@@ -51,15 +47,15 @@ export function renderOverlay(sources: readonly OverlaySource[], context: Render
   return sortedFiles(files);
 }
 
-/** The files that a source was rendered as, and the error that keeps the others out. */
+/** The files rendered from one source, and the error for those that failed. */
 export interface RenderedSource {
   readonly files: readonly OverlayFile[];
-  /** The first error, and the number of nodes or users after the first one for which the source could not be rendered either. */
+  /** The first error, and how many more nodes or users failed. */
   readonly fault: { readonly error: FarmError; readonly more: number } | undefined;
   readonly warning?: string | undefined;
 }
 
-/** Returns a function that renders one source after the other. It does not throw what is wrong with a source, but returns it beside the files that are right. */
+/** Returns a renderer that reports errors alongside the successful files instead of throwing. */
 export function sourceRenderer(context: RenderContext): (source: OverlaySource) => RenderedSource {
   const scopes = scopesOf(context);
   return (source) => {
@@ -72,7 +68,7 @@ export function sourceRenderer(context: RenderContext): (source: OverlaySource) 
   };
 }
 
-/** Adds the files of one source to those of others. Returns the error for the first file whose path another source has already: such files are left out. */
+/** Merges one source's files into `files`. Skips duplicate paths and returns an error for the first. */
 export function addFiles(files: Map<string, OverlayFile>, made: readonly OverlayFile[]): FarmError | undefined {
   let error: FarmError | undefined;
   for (const file of made) {
@@ -88,7 +84,7 @@ export function sortedFiles(files: ReadonlyMap<string, OverlayFile>): readonly O
   return [...files.values()].sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
-/** The values for one rendering, and a clause for messages that says whom they are for. Made once for all templates, because there may be 10,000 nodes. */
+/** Values for one rendering, with a label for error messages. Shared by all templates, since there may be 10,000 nodes. */
 interface Scope {
   readonly values: object;
   readonly who: string;
@@ -109,11 +105,11 @@ function scopesOf({ farm, vars = {}, nodes, users = [], groups = [], memberships
 function renderSource(source: OverlaySource, scopes: ReturnType<typeof scopesOf>): RenderedSource {
   const { body, size, origin } = source;
   if (body.kind !== 'template') {
-    return { files: [{ uid: 0, gid: 0, origin, path: landing(source, source.path), mode: source.mode, body, size }], fault: undefined };
+    return { files: [{ uid: 0, gid: 0, origin, path: targetPath(source, source.path), mode: source.mode, body, size }], fault: undefined };
   }
 
   const file = readTemplateFile(body.bytes, origin);
-  const common = { origin, mode: file.mode ?? source.mode, ...ownedBy(file) };
+  const common = { origin, mode: file.mode ?? source.mode, ...ownershipOf(file) };
   const nameText = source.path.slice(0, -templateSuffix.length);
   const loop = loopOf(nameText);
   const content = contentOf(file, loop, origin);
@@ -125,28 +121,28 @@ function renderSource(source: OverlaySource, scopes: ReturnType<typeof scopesOf>
       const { body: rendered, size: bytes } = apply(content, values, origin, who) ?? {};
       const path = rendered === undefined ? undefined : apply(name, values, origin, who);
       if (rendered !== undefined && path !== undefined && bytes !== undefined)
-        files.push({ ...common, path: landing(source, path), body: rendered, size: bytes });
+        files.push({ ...common, path: targetPath(source, path), body: rendered, size: bytes });
     } catch (error) {
-      if (!concernsOneScope(error)) throw error;
+      if (!isPerScopeError(error)) throw error;
       fault = fault === undefined ? { error, more: 0 } : { error: fault.error, more: fault.more + 1 };
     }
   }
   return { files, fault, warning: file.warning };
 }
 
-/** Returns the scope of a template that is rendered once: that of a node if the tag of its name has that node's name, else the common one. */
+/** For a template rendered once: the node's scope if a HOST tag names one, otherwise the common scope. */
 function onlyScope(name: string, scopes: ReturnType<typeof scopesOf>): readonly Scope[] {
   const tag = parseTaggedName(name.slice(name.lastIndexOf('/') + 1))?.tag;
   const own = tag?.kind === 'host' ? scopes.node.find(({ node }) => node?.toLowerCase() === tag.name) : undefined;
   return own === undefined ? scopes.all : [own];
 }
 
-/** Returns the function that makes the content for the values of a node, a user or all nodes. */
+/** Returns a function that renders the content for one scope. */
 function contentOf({ content, isSymlink }: TemplateFile, loop: Loop | undefined, origin: string): (values: object) => Content | undefined {
-  const hasKeptBytes = typeof content === 'string' && /\p{Surrogate}/u.test(content);
+  const hasEscapedBytes = typeof content === 'string' && /\p{Surrogate}/u.test(content);
   const made = (rendered: string | Buffer): Content => {
     if (isSymlink) return { body: { kind: 'symlink', target: rendered.toString().trim() }, size: rendered.toString().trim().length };
-    const bytes = hasKeptBytes ? keptBytes(rendered.toString()) : Buffer.from(rendered);
+    const bytes = hasEscapedBytes ? encodeLossless(rendered.toString()) : Buffer.from(rendered);
     return { body: { kind: 'bytes', bytes }, size: bytes.length };
   };
   if (typeof content !== 'string') {
@@ -154,68 +150,68 @@ function contentOf({ content, isSymlink }: TemplateFile, loop: Loop | undefined,
     return () => same;
   }
   const text = compile(content, origin);
-  return loop === undefined ? (values) => made(text(values)) : reused(text, loop, made);
+  return loop === undefined ? (values) => made(text(values)) : memoizeTemplate(text, loop, made);
 }
 
-/** Returns owner and group as overlay files have them: names wait for an image, which has numbers for them. */
-function ownedBy({ owner, group }: TemplateFile): Pick<OverlayFile, 'uid' | 'gid' | 'ownerNames'> {
+/** User and group names are resolved to ids later, per image. */
+function ownershipOf({ owner, group }: TemplateFile): Pick<OverlayFile, 'uid' | 'gid' | 'ownerNames'> {
   const names = { ...(typeof owner === 'string' ? { user: owner } : {}), ...(typeof group === 'string' ? { group } : {}) };
   const isNamed = Object.keys(names).length > 0;
   return { uid: typeof owner === 'string' ? 0 : owner, gid: typeof group === 'string' ? 0 : group, ...(isNamed ? { ownerNames: names } : {}) };
 }
 
-/** Returns false for a template that takes too much work: it is not tried for the other nodes. */
-function concernsOneScope(error: unknown): error is FarmError {
+/** A template that exceeds the rendering limits is not retried for other nodes. */
+function isPerScopeError(error: unknown): error is FarmError {
   return error instanceof FarmError && error.code !== 'overlay.limit';
 }
 
 type Content = Pick<OverlayFile, 'body' | 'size'>;
 
-/** The values for each of which a template can be rendered. */
+/** What a template can be repeated over. */
 type Loop = 'node' | 'user' | 'group' | 'membership';
 
-/** Returns the value for each of which a template with this name is rendered; undefined if it is rendered once. */
+/** Returns undefined for a template that is rendered once. */
 function loopOf(name: string): Loop | undefined {
   const [, word] = /\{\{[^}]*\b(user|group|membership)\./.exec(name) ?? [];
   if (word === 'user' || word === 'group' || word === 'membership') return word;
   return name.includes('{{') ? 'node' : undefined;
 }
 
-/** Number of different results after which results are not compared any more, because the other nodes will probably differ too. */
-const allDiffer = 100;
+/** Stop memoizing after this many misses, since the remaining nodes probably differ too. */
+const maxMissesWithoutHit = 100;
 
-/** Returns a function that renders `text` once for all nodes that have the same values in the paths that the template reads. These nodes share one content. */
-function reused(text: Template, loop: Loop, made: (rendered: string) => Content): (values: object) => Content | undefined {
+/** Memoizes `text` on the values it reads, so nodes with equal values share one result. */
+function memoizeTemplate(text: Template, loop: Loop, made: (rendered: string) => Content): (values: object) => Content | undefined {
   const paths = text.reads([loop, 'vars']);
   if (paths === undefined) return (values) => made(text(values));
-  const known: Known = new Map();
+  const known: ResultTrie = new Map();
   let count = 0;
   let hits = 0;
   return (values) => {
-    if (hits === 0 && count >= allDiffer) return made(text(values));
+    if (hits === 0 && count >= maxMissesWithoutHit) return made(text(values));
     let at = known;
     for (const path of paths) {
       const value = path.reduce((above: unknown, part) => (above instanceof Object ? Reflect.get(above, part) : undefined), values);
       const below = at.get(value);
-      const next: Known = below instanceof Map ? below : new Map();
+      const next: ResultTrie = below instanceof Map ? below : new Map();
       if (below === undefined) at.set(value, next);
       at = next;
     }
     let content = at.get(made);
     if (content === undefined || content instanceof Map) {
-      content = attempt(() => made(text(values)));
+      content = catchOmitted(() => made(text(values)));
       at.set(made, content);
       count++;
     } else hits++;
-    // An omitted file is undefined here, and not an exception for each of 10,000 nodes.
+    // Avoid throwing once for each of 10,000 nodes.
     return content instanceof Omitted ? undefined : content;
   };
 }
 
-/** Results by the values that the template reads, one level for each; the last level has the result under the key `made`. */
-type Known = Map<unknown, Known | Content | Omitted>;
+/** One level per value that the template reads. Leaves hold the result under the key `made`. */
+type ResultTrie = Map<unknown, ResultTrie | Content | Omitted>;
 
-function attempt<Content>(action: () => Content): Content | Omitted {
+function catchOmitted<Content>(action: () => Content): Content | Omitted {
   try {
     return action();
   } catch (error) {
@@ -226,11 +222,11 @@ function attempt<Content>(action: () => Content): Content | Omitted {
 
 const ascii = /^[\x20-\x7e]*$/;
 
-/** Returns the path as trees have it, one character a byte. Throws `FarmError` `overlay.path` if the path or its tag is not valid. */
-function landing(source: OverlaySource, path: string): string {
-  const fault = pathFault(path);
+/** Returns the path as a byte string (latin1), as trees store it. Throws `FarmError` `overlay.path` for an invalid path or tag. */
+function targetPath(source: OverlaySource, path: string): string {
+  const fault = overlayPathError(path);
   if (fault !== undefined)
-    throw new FarmError('overlay.path', `${source.origin}: ${JSON.stringify(path)} ${fault}`, 'name the file as it is to land on the node');
+    throw new FarmError('overlay.path', `${source.origin}: ${JSON.stringify(path)} ${fault}`, 'name the file by its path on the node');
   return ascii.test(path) ? path : Buffer.from(path).toString('latin1');
 }
 
@@ -245,7 +241,7 @@ function compile(text: string, origin: string): Template {
   try {
     return compileStrictly(text);
   } catch (error) {
-    throw new FarmError('overlay.template', `${origin}: ${sentence(error)}`, 'correct the template', error);
+    throw new FarmError('overlay.template', `${origin}: ${errorMessage(error)}`, 'correct the template', error);
   }
 }
 
@@ -255,22 +251,22 @@ function apply<Result>(template: (values: object) => Result, values: object, ori
     return template(values);
   } catch (error) {
     if (error instanceof Omitted) return undefined;
-    const [complaint, line] = splitComplaint(sentence(error));
-    if (error instanceof TooLarge) {
-      const remedy = 'an each or a partial within another multiplies the work: make the list once, in a template without node in its name';
-      throw new FarmError('overlay.limit', `${origin}${line}: the template takes too much work: ${complaint}`, remedy, error);
+    const [message, line] = splitErrorPosition(errorMessage(error));
+    if (error instanceof RenderLimitError) {
+      const hint = 'an each or a partial within another multiplies the work: make the list once, in a template without node in its name';
+      throw new FarmError('overlay.limit', `${origin}${line}: the template takes too much work: ${message}`, hint, error);
     }
     throw new FarmError(
       'overlay.render',
-      `${origin}${line}: ${who}: ${complaint}`,
+      `${origin}${line}: ${who}: ${message}`,
       'give the value in farm.yaml, or test for it in the template with {{#if}}',
       error,
     );
   }
 }
 
-/** Splits an error message of Handlebars, which ends in ` - line:column` with columns from 0, into text and `:line:column`. */
-function splitComplaint(text: string): readonly [complaint: string, position: string] {
-  const [, complaint, line, column] = /^(.*) - (\d+):(\d+)$/s.exec(text) ?? [];
-  return complaint === undefined ? [text, ''] : [complaint, `:${line}:${Number(column) + 1}`];
+/** Splits a Handlebars error ending in ` - line:column` (0-based column) into the message and `:line:column`. */
+function splitErrorPosition(text: string): readonly [complaint: string, position: string] {
+  const [, message, line, column] = /^(.*) - (\d+):(\d+)$/s.exec(text) ?? [];
+  return message === undefined ? [text, ''] : [message, `:${line}:${Number(column) + 1}`];
 }

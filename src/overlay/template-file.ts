@@ -1,15 +1,15 @@
-// Reads a template file: its text in whatever way editors save it, and the first line, which can say mode, owner and kind of the result.
+// Decodes a template file and parses its optional header line, which sets mode, owner and file type.
 import { FarmError } from '../base/errors.ts';
-import { keptText } from '../base/kept-text.ts';
+import { decodeLossless } from '../base/lossless-text.ts';
 
-/** A user or group of the nodes: a number, or a name that each image has a number for. */
+/** A numeric id, or a user or group name resolved per image. */
 export type Account = number | string;
 
 export interface TemplateFile {
-  /** The template as `keptText` reads it, or the bytes behind a first line with `plain`. */
+  /** The template text, or the raw bytes after a `plain` header. */
   readonly content: string | Buffer;
   readonly isSymlink: boolean;
-  /** Permission bits; undefined for those of the template file. */
+  /** Permission bits; defaults to the template file's. */
   readonly mode: number | undefined;
   readonly owner: Account;
   readonly group: Account;
@@ -17,37 +17,36 @@ export interface TemplateFile {
   readonly warning?: string | undefined;
 }
 
-/** Reads the `bytes` of a template, which messages call `origin`. Throws `FarmError` `overlay.encoding` and `overlay.header`. */
+/** `origin` names the file in errors. Throws `FarmError` `overlay.encoding` or `overlay.header`. */
 export function readTemplateFile(bytes: Buffer, origin: string): TemplateFile {
-  const mark = bytes.subarray(0, 3).equals(utf8Mark) ? 3 : 0;
-  const { isPlain, isCrlf: _isCrlf, length, ...settings } = readHeader(bytes.toString('latin1', mark, mark + headerMax), origin);
-  if (isPlain) return { ...settings, content: bytes.subarray(mark + length) };
+  const bomLength = bytes.subarray(0, 3).equals(utf8Bom) ? 3 : 0;
+  const { isPlain, isCrlf: _isCrlf, length, ...settings } = readHeader(bytes.toString('latin1', bomLength, bomLength + maxHeaderBytes), origin);
+  if (isPlain) return { ...settings, content: bytes.subarray(bomLength + length) };
   const content = textOf(bytes, origin);
-  const { isPlain: _isPlain, isCrlf, length: _length, ...header } = readHeader(content.slice(0, headerMax), origin);
+  const { isPlain: _isPlain, isCrlf, length: _length, ...header } = readHeader(content.slice(0, maxHeaderBytes), origin);
   return { ...header, content: isCrlf ? content.replaceAll('\n', '\r\n') : content };
 }
 
-/** Longest first line that is looked at, in bytes. */
-const headerMax = 1024;
-const utf8Mark = Buffer.from('\ufeff');
+const maxHeaderBytes = 1024;
+const utf8Bom = Buffer.from('\ufeff');
 
-/** Returns the text without a byte-order mark, with the line ends of Linux. */
+/** Strips the BOM and normalizes line endings to LF. */
 function textOf(bytes: Buffer, origin: string): string {
   const text = decoded(bytes, origin);
   if (text.includes('\0')) throw new FarmError('overlay.encoding', `${origin}: the template has NUL characters`, 'save it as UTF-8');
   return text.includes('\n') ? text.replaceAll('\r\n', '\n') : text.replaceAll('\r', '\n');
 }
 
-/** Reads UTF-16 by its mark. In any other text, bytes that are not UTF-8 are kept: nothing says which character set they are of. */
+/** Detects UTF-16 by its BOM. Otherwise preserves invalid UTF-8 bytes, since their encoding is unknown. */
 function decoded(bytes: Buffer, origin: string): string {
   const [first, second] = bytes;
   const encoding = first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : undefined;
-  if (encoding === undefined) return keptText(bytes).replace(/^\ufeff/, '');
+  if (encoding === undefined) return decodeLossless(bytes).replace(/^\ufeff/, '');
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch (error) {
-    const remedy = 'save it as UTF-8; or keep its bytes: {{!-- plain --}} as first line, or no .hbs in its name';
-    throw new FarmError('overlay.encoding', `${origin}: the template is not ${encoding.toUpperCase()}`, remedy, error);
+    const hint = 'save it as UTF-8; or keep its bytes: {{!-- plain --}} as first line, or no .hbs in its name';
+    throw new FarmError('overlay.encoding', `${origin}: the template is not ${encoding.toUpperCase()}`, hint, error);
   }
 }
 
@@ -58,10 +57,10 @@ interface Header extends Omit<TemplateFile, 'content'> {
   readonly length: number;
 }
 
-/** Reads the comment in the first line of `text`. A comment for people is no fault, but one that is meant as settings has to be right. */
+/** Parses a first-line comment. Ordinary comments are ignored; settings must be valid. */
 function readHeader(text: string, origin: string): Header {
-  const [line = '', said = ''] = /^[ \t]*\{\{~?!(?:--)?([^\n]*?)(?:--)?~?\}\}(?:[ \t]*(?:\r?\n|$))?/.exec(text) ?? [];
-  const comment = said.trim();
+  const [line = '', raw = ''] = /^[ \t]*\{\{~?!(?:--)?([^\n]*?)(?:--)?~?\}\}(?:[ \t]*(?:\r?\n|$))?/.exec(text) ?? [];
+  const comment = raw.trim();
   const words = comment.split(/[\s,]+/).filter((word) => word !== '');
   const isHeader = isMeantAsSettings(comment) || (words.length > 0 && words.every((word) => setting.test(word)));
   const settings = new Map(isHeader ? words.map((word) => settingOf(word, origin)) : []);
@@ -79,15 +78,12 @@ function readHeader(text: string, origin: string): Header {
   };
 }
 
-/**
- * Tells settings with a typing error from a note for people that begins like them, such as `owner=Ms Brook, room 12`. Anything like permission bits
- * counts as a setting, because they guard secrets. An owner that is mistaken for a note leaves the file to root, which opens it to nobody.
- */
+/** Distinguishes mistyped settings from prose such as `owner=Ms Brook, room 12`. Anything resembling permission bits is a setting, since they protect secrets. A missed owner safely defaults to root. */
 function isMeantAsSettings(comment: string): boolean {
   if (!/^(?:mode|owner|group)\s*=/i.test(comment)) return false;
   const words = comment.replace(/\s*=\s*/g, '=').match(/[^\s,]+/g) ?? [];
-  if (words.some((word) => /^mode=/i.test(word) && !modeInWords.test(word))) return true;
-  return words.filter((word) => setting.test(word)).length > 1 || words.every((word) => setting.test(word) || likeSetting.test(word));
+  if (words.some((word) => /^mode=/i.test(word) && !nonPermissionMode.test(word))) return true;
+  return words.filter((word) => setting.test(word)).length > 1 || words.every((word) => setting.test(word) || mistypedSetting.test(word));
 }
 
 /** Returns true for a valid `key=value` with at most two other words, such as `owner=munge plian`. */
@@ -96,34 +92,34 @@ function resemblesSettings(words: readonly string[]): boolean {
   return others.length <= 2 && words[0]?.endsWith(':') === false && words.some((word) => word.includes('=') && setting.test(word));
 }
 
-/** A mode that is a word, such as `mode=kiosk`, and not the letters of ls(1). */
-const modeInWords = /^mode=(?![rwxst-]+$)[a-z][a-z_-]+$/i;
+/** Matches `mode=kiosk`, but not ls(1) permission letters. */
+const nonPermissionMode = /^mode=(?![rwxst-]+$)[a-z][a-z_-]+$/i;
 /** A mistyped key or account, such as `grup=munge` or `owner=munge:munge`. */
-const likeSetting = /^(?!mode=)[a-z]+=[\w.:$-]*$/i;
+const mistypedSetting = /^(?!mode=)[a-z]+=[\w.:$-]*$/i;
 
-/** User and group names as useradd(8) of any distribution makes them, and numbers. */
+/** Accounts are numeric ids or names valid for useradd(8) on any distribution. */
 const setting = /^(?:(mode)=(0?[0-7]{3,4})|(owner|group)=([a-z0-9_][a-z0-9_.-]*\$?)|(symlink|plain|crlf))$/i;
 
-/** Returns true for a name that can stand behind `owner=` and is no number. */
+/** Whether `name` is a valid non-numeric `owner=` value. */
 export function isAccountName(name: string): boolean {
   return setting.test(`owner=${name}`) && !/^\d+$/.test(name);
 }
 
 function settingOf(word: string, origin: string): readonly [string, string] {
-  const [, mode, bits, whose, name, kind] = setting.exec(word) ?? [];
-  const key = mode ?? whose ?? kind;
+  const [, mode, bits, accountKey, name, kind] = setting.exec(word) ?? [];
+  const key = mode ?? accountKey ?? kind;
   const isNumber = /^\d+$/.test(name ?? '');
-  if (key !== undefined && !(isNumber && Number(name) > lastUserId)) return [key.toLowerCase(), bits ?? name ?? ''];
+  if (key !== undefined && !(isNumber && Number(name) > maxUserId)) return [key.toLowerCase(), bits ?? name ?? ''];
   throw new FarmError(
     'overlay.header',
-    `${origin}:1: ${word} says neither mode, owner nor group`,
+    `${origin}:1: ${word} is not a valid mode, owner or group setting`,
     'write it like this: {{!-- mode=0640 owner=munge group=munge --}}',
   );
 }
 
-/** The next number means "no change" to chown(2). */
-const lastUserId = 2 ** 32 - 2;
+/** 2^32 - 1 means "no change" to chown(2). */
+const maxUserId = 2 ** 32 - 2;
 
-function account(said = '0'): Account {
-  return /^\d+$/.test(said) ? Number(said) : said === 'root' ? 0 : said;
+function account(raw = '0'): Account {
+  return /^\d+$/.test(raw) ? Number(raw) : raw === 'root' ? 0 : raw;
 }

@@ -1,52 +1,51 @@
-// Runs commands of farm for the API, each as a process: they do and say the same as in a terminal, and no service waits for them.
+// Runs farm commands for the API as child processes, so they behave as on the command line and never block a service.
 import { execFile } from 'node:child_process';
 import { FarmError } from '../base/errors.ts';
 
-const commandsMax = 4;
-/** Milliseconds for a command: enough to switch a rack. */
-const commandPatience = 300_000;
-const outputMax = 2 * 1024 * 1024;
-/** Exit status of a command that could not do its work. */
-const unable = 2;
+const maxConcurrent = 4;
+/** Long enough to power a whole rack on or off. */
+const commandTimeoutMs = 300_000;
+const maxOutputBytes = 2 * 1024 * 1024;
+const exitError = 2;
 
-export interface Printed {
+export interface CommandOutput {
   readonly out: string;
   readonly complaint: string;
 }
 
 export class Commands {
   private readonly program: readonly string[];
-  private readonly ending = new AbortController();
+  private readonly shutdown = new AbortController();
   private running = 0;
 
-  /** `program`: the arguments with which Node.js runs `farm` in this farm. */
+  /** `program`: Node.js arguments that run `farm` on this farm. */
   constructor(program: readonly string[]) {
     this.program = program;
   }
 
-  /** Returns what the command has printed. Throws `FarmError` `page.busy`, and `page.refused` with the command's own words. */
-  async run(...words: readonly string[]): Promise<Printed> {
-    if (this.running >= commandsMax) throw new FarmError('page.busy', `${commandsMax} commands are running for the page`, 'try again in some seconds');
+  /** Returns the output. Throws `FarmError` `page.busy`, or `page.refused` with the command's error message. */
+  async run(...args: readonly string[]): Promise<CommandOutput> {
+    if (this.running >= maxConcurrent) throw new FarmError('page.busy', `${maxConcurrent} commands are running for the web UI`, 'try again in a few seconds');
     this.running += 1;
     try {
-      return await this.execute(words);
+      return await this.execute(args);
     } finally {
       this.running -= 1;
     }
   }
 
   close(): void {
-    this.ending.abort();
+    this.shutdown.abort();
   }
 
-  private execute(words: readonly string[]): Promise<Printed> {
+  private execute(args: readonly string[]): Promise<CommandOutput> {
     return new Promise((resolve, reject) => {
-      const options = { timeout: commandPatience, maxBuffer: outputMax, signal: this.ending.signal };
-      const child = execFile(process.execPath, [...this.program, ...words], options, (error, out, complaint) => {
-        if (error?.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER') return resolve({ out: `${out}\n... the rest: farm ${words.join(' ')}\n`, complaint });
-        if (child.exitCode !== null && child.exitCode < unable) return resolve({ out, complaint });
-        const [first = '', ...hints] = complaint.trim().split('\n');
-        const message = first === '' ? `farm ${words[0]} did not come to its end: ${child.signalCode ?? error?.message}` : first.replace(/^farm: /, '');
+      const options = { timeout: commandTimeoutMs, maxBuffer: maxOutputBytes, signal: this.shutdown.signal };
+      const child = execFile(process.execPath, [...this.program, ...args], options, (error, out, errorText) => {
+        if (error?.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER') return resolve({ out: `${out}\n... the rest: farm ${args.join(' ')}\n`, complaint: errorText });
+        if (child.exitCode !== null && child.exitCode < exitError) return resolve({ out, complaint: errorText });
+        const [first = '', ...hints] = errorText.trim().split('\n');
+        const message = first === '' ? `farm ${args[0]} did not finish: ${child.signalCode ?? error?.message}` : first.replace(/^farm: /, '');
         reject(new FarmError('page.refused', message, hints.length === 0 ? undefined : hints.map((line) => line.trim()).join('\n')));
       });
     });

@@ -1,7 +1,7 @@
-// Writes /metrics in the text format of Prometheus, with names and units by its conventions. It has nothing that /status lacks. Pure.
+// Renders /metrics in the Prometheus text format and conventions. Exposes nothing beyond /status.
 import { bootStages } from '../farm/machines/observed.ts';
 import type { FarmStatus, NodeStatus } from '../farm/machines/status.ts';
-import { isReporting, troublesOf } from './room.ts';
+import { isReporting, findProblems } from './room.ts';
 
 export const metricsType = 'text/plain; version=0.0.4; charset=utf-8';
 
@@ -11,16 +11,16 @@ const divided = (value: number | undefined, by: number) => (value === undefined 
 /** Name, help and value of each gauge of a node. A node without a value has no line. */
 const nodeGauges: readonly (readonly [string, string, (node: NodeStatus) => number | undefined])[] = [
   ['up', '1 if the node has booted and reports.', ({ stage }) => Number(stage === 'up')],
-  ['last_seen_timestamp_seconds', 'Time of the last sign of life.', ({ lastSeen }) => divided(lastSeen, 1000)],
+  ['last_seen_timestamp_seconds', 'Time the node was last seen.', ({ lastSeen }) => divided(lastSeen, 1000)],
   [
     'boot_duration_seconds',
     'Time from the first DHCP message to the stage up.',
     ({ bootedAt, reached }) => bootedAt && reached?.up && (reached.up - bootedAt) / 1000,
   ],
-  ['failed_units', 'Units of the system that have failed, 16 at most.', (node) => (isReporting(node) ? node.agent?.failedUnits?.length : undefined)],
-  ['cpus', 'Processors that are online.', (node) => facts(node)?.cpus],
-  ['cpu_busy_ratio', 'Part of the time in which the processors work.', (node) => facts(node)?.measures?.utilization],
-  ['load', 'Load, where 1 is one busy standard processor.', (node) => divided(facts(node)?.measures?.load, 100)],
+  ['failed_units', 'Failed systemd units, at most 16.', (node) => (isReporting(node) ? node.agent?.failedUnits?.length : undefined)],
+  ['cpus', 'Online CPUs.', (node) => facts(node)?.cpus],
+  ['cpu_busy_ratio', 'Fraction of time the CPUs are busy.', (node) => facts(node)?.measures?.utilization],
+  ['load', 'Load, where 1 is one busy standard CPU.', (node) => divided(facts(node)?.measures?.load, 100)],
   ['memory_size_bytes', 'Memory of the node.', (node) => facts(node)?.measures?.memory.total],
   ['memory_available_bytes', 'Memory that programs can get without swapping.', (node) => facts(node)?.measures?.memory.free],
   ['guest_jobs', 'Jobs of other nodes that run here.', (node) => facts(node)?.guests],
@@ -35,8 +35,8 @@ export function metricsText(status: FarmStatus, now: number): string {
       'Nodes by the stage of their boot.',
       stages.map((stage) => [`{stage="${stage}"}`, nodes.filter((node) => node.stage === stage).length]),
     ),
-    gauge('farm_strangers', 'Machines that have asked for an address and are no nodes.', [['', unknown.length]]),
-    gauge('farm_troubles', 'Troubles of nodes, images and overlays.', [['', troublesOf(status, now).length]]),
+    gauge('farm_strangers', 'Unknown machines that have requested an address.', [['', unknown.length]]),
+    gauge('farm_troubles', 'Problems with nodes, images and overlays.', [['', findProblems(status, now).length]]),
     // Names of nodes are host names, which need no escapes.
     ...nodeGauges.map(([name, help, value]) =>
       gauge(

@@ -1,5 +1,5 @@
-// The parts of the running server that the page works with, and the page as the server sees it. src/page/ makes the one from the other.
-import type { HttpAnswer } from '../boot/http/answers.ts';
+// The interfaces between the running server and the web UI.
+import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
 import type { AgentReport } from '../cluster/messages/server/report.ts';
 import type { JobsOptions } from '../farm/jobs/jobs.ts';
@@ -15,9 +15,9 @@ export interface PageParts {
 }
 
 export interface Page {
-  /** Returns true if the path is one of the page's. */
+  /** Returns true for web UI paths. */
   readonly has: (path: string) => boolean;
-  readonly answer: (request: HttpRequest) => Promise<HttpAnswer>;
-  /** Ends all streams of events. */
+  readonly answer: (request: HttpRequest) => Promise<HttpResponse>;
+  /** Closes all event streams. */
   readonly close: () => void;
 }

@@ -1,27 +1,27 @@
-// Serves the page: its files, its API and /metrics. `farm serve` asks here before it looks for a boot file.
+// Serves the web UI, its API and /metrics. These routes take precedence over boot files.
 
-import { fullBudget } from '../base/budget.ts';
+import { fullBudget } from '../base/log-budget.ts';
 import type { Clock } from '../base/clock.ts';
-import { sentence } from '../base/errors.ts';
+import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
-import type { HttpAnswer } from '../boot/http/answers.ts';
+import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
-import { answerApi } from './api/answer.ts';
+import { handleApiRequest } from './api/dispatch.ts';
 import { type Api, type Audience, apiPath } from './api/operation.ts';
 import { Commands } from './commands.ts';
-import { LastHour, sampleEvery } from './last-hour.ts';
+import { LastHour, sampleIntervalMs } from './last-hour.ts';
 import { metricsText, metricsType } from './metrics.ts';
 import type { Page, PageParts } from './page-parts.ts';
 import { Passwords } from './passwords.ts';
 import { PlanFile } from './plan-file.ts';
 import type { RecentLog } from './recent-log.ts';
-import { isReporting, openRoom, roomFiller } from './room.ts';
-import type { RoomMaps } from './shapes.ts';
+import { isReporting, publicRoom, roomFiller } from './room.ts';
+import type { RoomMaps } from './schemas.ts';
 import { Tokens } from './tokens.ts';
 import { Watchers } from './watchers.ts';
 
 export interface PageOptions {
-  /** Directory with the files that browsers load. */
+  /** Directory of static assets. */
   readonly files: string;
   /** Path of the command `farm`. */
   readonly command: string;
@@ -33,8 +33,8 @@ export interface PageOptions {
 const metricsPath = '/metrics';
 const files = new Map([['/', 'index.html'], ...['page.js', 'page.css', 'icon.svg'].map((name) => [`/page/${name}`, name] as const)]);
 
-/** Browsers run nothing but the page's own script, make no markup from texts, and show the page in no frame. */
-const guards = {
+/** Allow only our own script, and forbid HTML injection and framing. */
+const securityHeaders = {
   'Content-Security-Policy': [
     "default-src 'none'",
     ...['script-src', 'style-src', 'img-src', 'connect-src'].map((kind) => `${kind} 'self'`),
@@ -51,7 +51,7 @@ export function openPage(parts: PageParts, { files: directory, command, recentLo
   const { live, status, reportOf } = parts;
   const planFile = new PlanFile(live);
   const audience = (room: () => RoomMaps): Audience => ({ room, watchers: new Watchers(room, log) });
-  const everybody = audience(() => openRoom(status(), clock.now()));
+  const everybody = audience(() => publicRoom(status(), clock.now()));
   let fill = roomFiller(live.published.farm, reportOf);
   live.onPublish(({ farm }) => {
     fill = roomFiller(farm, reportOf);
@@ -77,21 +77,21 @@ export function openPage(parts: PageParts, { files: directory, command, recentLo
       const jobs = nodes.filter(isReporting).reduce((sum, { name }) => sum + (reportOf(name)?.jobs?.length ?? 0), 0);
       api.lastHour.sample(nodes, jobs, clock.now());
     } catch (error) {
-      log('error', 'page.failed', { reason: sentence(error) });
+      log('error', 'page.failed', { reason: errorMessage(error) });
     }
-  }, sampleEvery).unref();
+  }, sampleIntervalMs).unref();
 
-  async function answerTo(request: HttpRequest): Promise<HttpAnswer> {
+  async function handleRequest(request: HttpRequest): Promise<HttpResponse> {
     const path = files.get(request.path);
     if (path !== undefined) return { kind: 'file', directory, path };
-    return request.path === metricsPath ? { kind: 'text', type: metricsType, text: metricsText(status(), clock.now()) } : answerApi(request, api);
+    return request.path === metricsPath ? { kind: 'text', type: metricsType, text: metricsText(status(), clock.now()) } : handleApiRequest(request, api);
   }
 
   return {
     has: (path) => files.has(path) || path === metricsPath || path.startsWith(`${apiPath}/`),
     async answer(request) {
-      const answer = await answerTo(request);
-      return { ...answer, headers: { ...guards, ...answer.headers } };
+      const answer = await handleRequest(request);
+      return { ...answer, headers: { ...securityHeaders, ...answer.headers } };
     },
     close() {
       clearInterval(sampling);

@@ -1,15 +1,15 @@
-// Keeps room.txt: reads it when it or the farm has changed, and writes the places that people choose on the page.
+// Caches room.txt until it or the farm changes, and saves positions set in the web UI.
 import { isUtf8 } from 'node:buffer';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, sentence } from '../base/errors.ts';
-import { aside } from '../farm/aside.ts';
+import { FarmError, errorMessage } from '../base/errors.ts';
+import { runInWorker } from '../farm/run-in-worker.ts';
 import { decodeWindows1252 } from '../farm/import/windows-1252.ts';
 import type { FollowedFarm, Published } from '../farm/published/live.ts';
 import { type Plan, planName, readPlan, withPlaces } from './plan.ts';
-import type { Place } from './shapes.ts';
+import type { Place } from './schemas.ts';
 
-const bytesMax = 1024 * 1024;
+const maxBytes = 1024 * 1024;
 
 export class PlanFile {
   private readonly live: FollowedFarm;
@@ -22,7 +22,7 @@ export class PlanFile {
     this.path = join(live.directory, planName);
   }
 
-  /** A file that cannot be read gives an empty plan, with the reason as its trouble. */
+  /** An unreadable file yields an empty plan with a warning. */
   read(): Plan {
     const { published } = this.live;
     try {
@@ -33,13 +33,13 @@ export class PlanFile {
       }
       return this.last.plan;
     } catch (error) {
-      return { places: new Map(), troubles: [{ check: 'plan', state: 'warn', says: sentence(error), remedy: `correct ${this.path}, or remove it` }] };
+      return { places: new Map(), troubles: [{ check: 'plan', state: 'warn', says: errorMessage(error), remedy: `correct ${this.path}, or remove it` }] };
     }
   }
 
-  /** Writes after all earlier changes, in another thread: the sync may take long. Throws `FarmError` `plan.taken`, `plan.unreadable`. */
+  /** Writes are serialized and run in a worker thread, since the sync can be slow. Throws `FarmError` `plan.taken`, `plan.unreadable`. */
   place(moves: ReadonlyMap<string, Place>): Promise<void> {
-    const write = () => aside('replaceFile', { path: this.path, text: withPlaces(this.text(), moves, (name) => this.live.published.byName.has(name)) });
+    const write = () => runInWorker('replaceFile', { path: this.path, text: withPlaces(this.text(), moves, (name) => this.live.published.byName.has(name)) });
     this.writing = this.writing.then(write, write);
     return this.writing;
   }
@@ -47,8 +47,8 @@ export class PlanFile {
   private text(): string {
     const stat = statSync(this.path, { throwIfNoEntry: false });
     if (stat === undefined) return '';
-    if (!stat.isFile() || stat.size > bytesMax)
-      throw new FarmError('plan.unreadable', `${planName} is no file of at most ${bytesMax} bytes`, `remove ${this.path}`);
+    if (!stat.isFile() || stat.size > maxBytes)
+      throw new FarmError('plan.unreadable', `${planName} is not a file of at most ${maxBytes} bytes`, `remove ${this.path}`);
     // Editors save as UTF-16, UTF-8 or Windows-1252.
     const bytes = readFileSync(this.path);
     if (bytes[0] === 0xff && bytes[1] === 0xfe) return bytes.toString('utf16le');

@@ -1,6 +1,6 @@
-// Reads and changes the text of room.txt, in which the names of the PCs stand as the PCs do. Pure.
+// Parses and edits room.txt, a grid of node names that mirrors the room's layout.
 import { FarmError } from '../base/errors.ts';
-import { columnsMax, type Place, rowsMax, type Trouble } from './shapes.ts';
+import { maxColumns, type Place, maxRows, type Problem } from './schemas.ts';
 
 export const planName = 'room.txt';
 const empty = '.';
@@ -8,7 +8,7 @@ const heading = ['# The room, seen from above: a line for each row, a name for e
 
 export interface Plan {
   readonly places: ReadonlyMap<string, Place>;
-  readonly troubles: readonly Trouble[];
+  readonly troubles: readonly Problem[];
 }
 
 interface Line {
@@ -27,32 +27,32 @@ function linesOf(text: string): Line[] {
   });
 }
 
-/** `isNode` tells the names of the farm. A name that cannot be used costs only its own place, and is named in `troubles`. */
+/** Invalid names are skipped and reported in `troubles`. */
 export function readPlan(text: string, isNode: (name: string) => boolean): Plan {
   const places = new Map<string, Place>();
-  const complaints: string[] = [];
+  const errors: string[] = [];
   let row = 0;
   for (const [index, { cells }] of linesOf(text).entries()) {
     if (cells === undefined) continue;
     for (const [column, name] of cells.entries()) {
       if (name === empty) continue;
-      const complaint = complaintOf(name, { column, row }, places, isNode);
-      if (complaint === undefined) places.set(name, { column, row });
-      else complaints.push(`${planName} line ${index + 1}: ${name.slice(0, 63)} ${complaint}`);
+      const error = validatePlace(name, { column, row }, places, isNode);
+      if (error === undefined) places.set(name, { column, row });
+      else errors.push(`${planName} line ${index + 1}: ${name.slice(0, 63)} ${error}`);
     }
     row += 1;
   }
-  const says = complaints.length > 1 ? `${complaints[0]} (and ${complaints.length - 1} more)` : complaints[0];
+  const says = errors.length > 1 ? `${errors[0]} (and ${errors.length - 1} more)` : errors[0];
   return { places, troubles: says === undefined ? [] : [{ check: 'plan', state: 'warn', says, remedy: 'correct the name, or write a dot in its place' }] };
 }
 
-function complaintOf(name: string, { column, row }: Place, places: Plan['places'], isNode: (name: string) => boolean): string | undefined {
-  if (!isNode(name)) return 'is no node of this farm';
+function validatePlace(name: string, { column, row }: Place, places: Plan['places'], isNode: (name: string) => boolean): string | undefined {
+  if (!isNode(name)) return 'is not a node of this farm';
   if (places.has(name)) return 'has a place already';
-  return column < columnsMax && row < rowsMax ? undefined : `stands beyond ${columnsMax} columns or ${rowsMax} rows`;
+  return column < maxColumns && row < maxRows ? undefined : `is beyond ${maxColumns} columns or ${maxRows} rows`;
 }
 
-/** Returns the text with these machines at these places; comments stay. Throws `FarmError` `plan.taken` if another node has one of the places. */
+/** Applies `moves`, preserving comments. Throws `FarmError` `plan.taken` if a position is occupied. */
 export function withPlaces(text: string, moves: ReadonlyMap<string, Place>, isNode: (name: string) => boolean): string {
   const lines = linesOf(text === '' ? heading.join('\n') : text);
   const rows = lines.flatMap(({ cells }) => (cells === undefined ? [] : [cells]));
@@ -65,20 +65,20 @@ export function withPlaces(text: string, moves: ReadonlyMap<string, Place>, isNo
     }
     const cells = rows[row] ?? [];
     while (cells.length <= column) cells.push(empty);
-    const there = cells[column] ?? empty;
-    if (isNode(there))
-      throw new FarmError('plan.taken', `${there} stands at that place`, 'choose another place, or drag one machine onto the other to swap them');
+    const occupant = cells[column] ?? empty;
+    if (isNode(occupant))
+      throw new FarmError('plan.taken', `${occupant} is already at that place`, 'choose another place, or drag one machine onto the other to swap them');
     cells[column] = name;
   }
   return planText(lines);
 }
 
-/** Writes the lines with their names in columns, and without the empty places at the right and at the bottom. */
+/** Aligns the columns and trims trailing empty cells and rows. */
 function planText(lines: Line[]): string {
   const rows = lines.map(({ cells = [] }) => cells);
   for (const cells of rows) while (cells.at(-1) === empty) cells.pop();
   while (lines.at(-1)?.cells?.length === 0 && lines.at(-1)?.comment === '') lines.pop();
-  const width = rows.flat().reduce((most, name) => Math.max(most, name.length), 1);
+  const width = rows.flat().reduce((widest, name) => Math.max(widest, name.length), 1);
   return lines.map((line) => `${lineText(line, width)}\n`).join('');
 }
 

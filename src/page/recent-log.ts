@@ -1,12 +1,12 @@
-// Keeps the newest events of the server's log in memory, so that the page can show those of one machine without a journal.
+// Buffers recent log events, so the web UI can show a node's log without journald.
 import { type Fields, type Level, type Log, prettyLine } from '../base/log.ts';
-import { cardsOf, type Node } from '../farm/config/farm.ts';
+import { macsOf, type Node } from '../farm/config/farm.ts';
 
-/** Events that are kept: some twenty for each boot of 500 machines. */
-const keptMax = 10_000;
-const shownMax = 200;
+/** About twenty per boot for 500 machines. */
+const maxEntries = 10_000;
+const maxShownLines = 200;
 
-interface Kept {
+interface LogEntry {
   readonly at: number;
   readonly level: Level;
   readonly event: string;
@@ -14,23 +14,23 @@ interface Kept {
 }
 
 export class RecentLog {
-  private kept: Kept[] = [];
+  private entries: LogEntry[] = [];
 
-  /** Returns a log that writes to `log`, and keeps all but the details. */
-  beside(log: Log): Log {
+  /** Wraps `log`, also recording non-debug events that have fields. */
+  tee(log: Log): Log {
     return (level, event, fields) => {
       log(level, event, fields);
       if (level === 'debug' || fields === undefined) return;
-      if (this.kept.push({ at: Date.now(), level, event, fields }) > 2 * keptMax) this.kept = this.kept.slice(-keptMax);
+      if (this.entries.push({ at: Date.now(), level, event, fields }) > 2 * maxEntries) this.entries = this.entries.slice(-maxEntries);
     };
   }
 
-  /** Returns the newest lines that name the node, its address or one of its cards. */
-  about(node: Node): string {
-    const words = new Set<unknown>([node.name, node.address, ...cardsOf(node)]);
-    return this.kept
-      .filter(({ fields }) => Object.values(fields).some((value) => (Array.isArray(value) ? value.includes(node.name) : words.has(value))))
-      .slice(-shownMax)
+  /** Returns recent lines that mention the node's name, IP or MAC addresses. */
+  linesForNode(node: Node): string {
+    const identifiers = new Set<unknown>([node.name, node.address, ...macsOf(node)]);
+    return this.entries
+      .filter(({ fields }) => Object.values(fields).some((value) => (Array.isArray(value) ? value.includes(node.name) : identifiers.has(value))))
+      .slice(-maxShownLines)
       .map(({ at, level, event, fields }) => prettyLine(at, level, event, fields))
       .join('');
   }

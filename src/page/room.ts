@@ -1,4 +1,4 @@
-// Makes the room, as the page shows it, from the farm's status and the reports of its agents. Pure.
+// Builds the web UI's room model from farm status and agent reports.
 import { flagNames } from '../cluster/entry.ts';
 import type { AgentReport } from '../cluster/messages/server/report.ts';
 import type { Farm, Node } from '../farm/config/farm.ts';
@@ -6,38 +6,35 @@ import { overlayFindings } from '../farm/explain/doctor.ts';
 import { nodeFindings } from '../farm/explain/doctor-nodes.ts';
 import type { FarmStatus, NodeStatus } from '../farm/machines/status.ts';
 import type { Plan } from './plan.ts';
-import type { Job, Machine, Room, RoomMaps, Trouble } from './shapes.ts';
+import type { Job, Machine, Room, RoomMaps, Problem } from './schemas.ts';
 
-/** Returns the room for everybody: nothing in it is missing from /status. */
-export function openRoom(status: FarmStatus, now: number): RoomMaps {
+/** The anonymous view, which exposes nothing beyond /status. */
+export function publicRoom(status: FarmStatus, now: number): RoomMaps {
   return {
     machines: new Map(status.nodes.map((node) => [node.name, machineOf(node, now)])),
     strangers: new Map(status.unknown.map(({ mac, detail, lastSeen }) => [mac, { detail, lastSeen }])),
-    troubles: new Map(bySentence(troublesOf(status, now))),
+    troubles: new Map(byMessage(findProblems(status, now))),
     places: new Map(),
     uses: new Map(),
     jobs: new Map(),
   };
 }
 
-/** The part of the room that one node's report tells. */
-interface Told {
+/** Room data derived from one node's report. */
+interface ReportView {
   readonly use: Room['uses'][string];
   readonly jobs: readonly (readonly [id: string, job: Job])[];
 }
 
-/**
- * Returns a function that adds to a room of this farm the parts that need a login: places, people and jobs. The items of a report stay the same objects until the
- * next report, so that nobody has to compare them again.
- */
+/** Returns a function that adds the data requiring a login: positions, users and jobs. Items are cached per report, so diffing them is an identity check. */
 export function roomFiller({ nodes, users }: Pick<Farm, 'nodes' | 'users'>, reportOf: (node: string) => AgentReport | undefined) {
   const names = new Map(nodes.map(({ id, name }) => [id, name]));
   const logins = new Map([[0, 'root'], ...users.map(({ uid, name }) => [uid, name] as const)]);
   const nameOf = (id: number): string => names.get(id) ?? String(id);
   const userOf = (uid: number): string => logins.get(uid) ?? String(uid);
-  const known = new WeakMap<AgentReport | Node, Told>();
+  const cache = new WeakMap<AgentReport | Node, ReportView>();
 
-  function toldBy({ name: home, profile }: Node, { people = [], jobs = [] }: Partial<AgentReport> = {}): Told {
+  function viewOfReport({ name: home, profile }: Node, { people = [], jobs = [] }: Partial<AgentReport> = {}): ReportView {
     return {
       use: { image: profile.image, people: people.map(userOf) },
       jobs: jobs.map(({ id, node, goingTo, uid, command, state, cpu, memory, used, moves }) => {
@@ -48,43 +45,43 @@ export function roomFiller({ nodes, users }: Pick<Farm, 'nodes' | 'users'>, repo
   }
 
   return (open: RoomMaps, { places, troubles }: Plan): RoomMaps => {
-    const [uses, jobs] = [new Map<string, Told['use']>(), new Map<string, Job>()];
+    const [uses, jobs] = [new Map<string, ReportView['use']>(), new Map<string, Job>()];
     for (const node of nodes) {
       const report = isReporting(open.machines.get(node.name)) ? reportOf(node.name) : undefined;
-      const told = known.get(report ?? node) ?? toldBy(node, report);
-      known.set(report ?? node, told);
-      uses.set(node.name, told.use);
-      for (const [id, job] of told.jobs) jobs.set(id, job);
+      const view = cache.get(report ?? node) ?? viewOfReport(node, report);
+      cache.set(report ?? node, view);
+      uses.set(node.name, view.use);
+      for (const [id, job] of view.jobs) jobs.set(id, job);
     }
-    return { ...open, troubles: new Map([...open.troubles, ...bySentence(troubles)]), places, uses, jobs };
+    return { ...open, troubles: new Map([...open.troubles, ...byMessage(troubles)]), places, uses, jobs };
   };
 }
 
 /** Returns the room as the API writes it. */
-export function roomJson({ machines, strangers, troubles, places, uses, jobs }: RoomMaps): Room {
+export function roomJson({ machines, strangers: unknownMachines, troubles, places, uses, jobs }: RoomMaps): Room {
   const plain = Object.fromEntries;
-  return { machines: plain(machines), strangers: plain(strangers), troubles: plain(troubles), places: plain(places), uses: plain(uses), jobs: plain(jobs) };
+  return { machines: plain(machines), strangers: plain(unknownMachines), troubles: plain(troubles), places: plain(places), uses: plain(uses), jobs: plain(jobs) };
 }
 
 export function isReporting(machine: Pick<Machine, 'stage'> | undefined): boolean {
   return machine?.stage === 'agent' || machine?.stage === 'up';
 }
 
-export function troublesOf({ nodes, faults = [], damagedImages = [] }: FarmStatus, now: number): readonly Trouble[] {
-  const images = damagedImages.map(({ image, error, hint }): Trouble => ({ check: `image ${image}`, state: 'bad', says: error, remedy: hint }));
+export function findProblems({ nodes, faults = [], damagedImages = [] }: FarmStatus, now: number): readonly Problem[] {
+  const images = damagedImages.map(({ image, error, hint }): Problem => ({ check: `image ${image}`, state: 'bad', says: error, remedy: hint }));
   return [...images, ...nodeFindings(nodes, now), ...overlayFindings(faults)];
 }
 
-function bySentence(troubles: readonly Trouble[]): readonly (readonly [string, Trouble])[] {
+function byMessage(troubles: readonly Problem[]): readonly (readonly [string, Problem])[] {
   return troubles.map((trouble) => [trouble.says, trouble]);
 }
 
-/** Milliseconds without a sign after which a machine is no longer in its loader. */
-const loaderTime = 300_000;
+/** After this much silence, a machine is assumed to have left its boot loader. */
+const loaderTimeoutMs = 300_000;
 
 function machineOf(node: NodeStatus, now: number): Machine {
   const { id, address, mac, stage, detail, since, lastSeen = 0, reached, agent } = node;
-  const isAway = (stage === 'dhcp' || stage === 'loader' || stage === 'menu') && now - lastSeen > loaderTime;
+  const isAway = (stage === 'dhcp' || stage === 'loader' || stage === 'menu') && now - lastSeen > loaderTimeoutMs;
   const facts = isReporting(node) ? node.cluster?.facts : undefined;
   const flags: string[] = flagNames.filter((name) => facts?.flags[name] === true);
   if (stage === 'up' && agent?.takesJobs === false) flags.push('nojobs');

@@ -1,14 +1,14 @@
-// Keeps the logins of the page. Each is a file in state/page-tokens/ that is named by the SHA-256 of its token, and has its end and its user.
+// Stores web UI sessions in state/page-tokens/. Each file is named by its token's SHA-256 and holds the expiry and user.
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemCode } from '../base/errors.ts';
-import { giveToOwner, makeOwnedDirectory } from '../base/owner.ts';
+import { chownToDirectoryOwner, makeOwnedDirectory } from '../base/owner.ts';
 import { stateDirectory } from '../farm/config/directory.ts';
 
 export interface Login {
   readonly user: string;
-  /** The end of the login, in milliseconds since the epoch. */
+  /** Expiry, in milliseconds since the epoch. */
   readonly until: number;
 }
 
@@ -19,18 +19,18 @@ export class Tokens {
     this.directory = join(stateDirectory(farm), 'page-tokens');
   }
 
-  /** Returns a new token for this login, and removes those that have ended. */
-  make({ user, until }: Login, now: number): string {
+  /** Creates a token and removes expired ones. */
+  create({ user, until }: Login, now: number): string {
     makeOwnedDirectory(this.directory, 0o700);
     for (const path of this.paths()) if (readLogin(path, now) === undefined) rmSync(path, { force: true });
     const token = randomBytes(32).toString('base64url');
-    // No service may wait for a sync. A login that a loss of power takes is made again.
+    // Not synced, to avoid blocking services. After a power failure the user logs in again.
     writeFileSync(this.pathOf(token), `${until} ${user}\n`, { mode: 0o600 });
-    giveToOwner(this.pathOf(token), this.directory);
+    chownToDirectoryOwner(this.pathOf(token), this.directory);
     return token;
   }
 
-  /** Returns undefined for a token that was never made, has ended or was taken back. */
+  /** Returns undefined for an unknown, expired or revoked token. */
   find(token: string, now: number): Login | undefined {
     return readLogin(this.pathOf(token), now);
   }
@@ -39,7 +39,7 @@ export class Tokens {
     rmSync(this.pathOf(token), { force: true });
   }
 
-  /** Ends all logins, and returns the number of those that had not ended. */
+  /** Revokes all tokens and returns how many were still valid. */
   removeAll(now: number): number {
     const paths = this.paths();
     const count = paths.filter((path) => readLogin(path, now) !== undefined).length;

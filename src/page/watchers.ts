@@ -1,28 +1,27 @@
-// Keeps browsers up to date: sends each the whole room once, and then every second what has changed.
+// Streams the room to browsers: the full state once, then changes every second.
 import type { Ipv4 } from '../base/addresses.ts';
-import { sentence } from '../base/errors.ts';
+import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { EventSource, EventStream } from '../boot/http/events.ts';
 import { roomJson } from './room.ts';
-import type { RoomMaps } from './shapes.ts';
+import type { RoomMaps } from './schemas.ts';
 
-/** Milliseconds between two looks at the room. */
-const lookEvery = 1000;
-/** Most browsers that see the same room at once. */
-const watchersMax = 64;
-const watchersOfClientMax = 16;
+const updateIntervalMs = 1000;
+/** Per access level. */
+const maxWatchers = 64;
+const maxWatchersPerClient = 16;
 
 interface Watcher {
   readonly client: Ipv4 | undefined;
-  readonly mayGoOn: () => boolean;
+  readonly isAuthorized: () => boolean;
 }
 
-/** All who see the same room: those with a login, or those without. */
+/** Subscribers at one access level: logged in or anonymous. */
 export class Watchers {
   private readonly room: () => RoomMaps;
   private readonly log: Log;
   private readonly streams = new Map<EventStream, Watcher>();
-  /** The room that all streams have; undefined while there are none. */
+  /** The state last sent; undefined without subscribers. */
   private sent: RoomMaps | undefined;
   private timer: NodeJS.Timeout | undefined;
 
@@ -32,32 +31,32 @@ export class Watchers {
   }
 
   isFullFor(client: Ipv4 | undefined): boolean {
-    return this.streams.size >= watchersMax || [...this.streams.values()].filter((each) => each.client === client).length >= watchersOfClientMax;
+    return this.streams.size >= maxWatchers || [...this.streams.values()].filter((each) => each.client === client).length >= maxWatchersPerClient;
   }
 
   source(watcher: Watcher): EventSource {
     return (stream) => {
       this.sent ??= this.room();
       this.streams.set(stream, watcher);
-      this.timer ??= setInterval(() => this.look(), lookEvery).unref();
+      this.timer ??= setInterval(() => this.pushUpdate(), updateIntervalMs).unref();
       stream.send('room', JSON.stringify(roomJson(this.sent)));
       return () => this.remove(stream);
     };
   }
 
-  /** Sends the changes, also if there are none: a browser that hears nothing knows that the server is gone. */
-  look(): void {
+  /** Sends the changes. An empty update serves as a heartbeat. */
+  pushUpdate(): void {
     try {
       this.sendChanges();
     } catch (error) {
-      // An error in a timer would end the server. Browsers connect again by themselves.
-      this.log('error', 'page.failed', { reason: sentence(error) });
+      // An exception in a timer would crash the server. Browsers reconnect automatically.
+      this.log('error', 'page.failed', { reason: errorMessage(error) });
       this.close();
     }
   }
 
   private sendChanges(): void {
-    for (const [stream, { mayGoOn }] of this.streams) if (!mayGoOn()) this.end(stream);
+    for (const [stream, { isAuthorized }] of this.streams) if (!isAuthorized()) this.end(stream);
     if (this.sent === undefined) return;
     const next = this.room();
     const change = changeText(this.sent, next);
@@ -94,15 +93,14 @@ function changeText(before: RoomMaps, after: RoomMaps): string {
 
 function changedItems(before: ReadonlyMap<string, object>, after: ReadonlyMap<string, object>): readonly string[] {
   const changes: string[] = [];
-  for (const [key, item] of after) if (!isAlike(before.get(key), item)) changes.push(`${JSON.stringify(key)}:${JSON.stringify(item)}`);
+  for (const [key, item] of after) if (!deepEqual(before.get(key), item)) changes.push(`${JSON.stringify(key)}:${JSON.stringify(item)}`);
   for (const key of before.keys()) if (!after.has(key)) changes.push(`${JSON.stringify(key)}:null`);
   return changes;
 }
 
-/** Compares plain values. */
-function isAlike(one: unknown, other: unknown): boolean {
+function deepEqual(one: unknown, other: unknown): boolean {
   if (one === other) return true;
   if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return false;
   const keys = Object.keys(one);
-  return keys.length === Object.keys(other).length && keys.every((key) => isAlike(Reflect.get(one, key), Reflect.get(other, key)));
+  return keys.length === Object.keys(other).length && keys.every((key) => deepEqual(Reflect.get(one, key), Reflect.get(other, key)));
 }

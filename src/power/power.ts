@@ -1,10 +1,10 @@
-// Switches many nodes at once, each in the way that farm.yaml says, and reports the outcome for each.
+// Runs a power command on many nodes, each by its configured method.
 import type { Mac } from '../base/addresses.ts';
 import { inParallel } from '../base/in-parallel.ts';
-import type { PowerQuestion } from '../cluster/messages/server/power.ts';
-import { orderByIpmi } from './ipmi.ts';
-import { failedBy, type PowerOrder, type PowerOutcome } from './order.ts';
-import { orderByRedfish } from './redfish.ts';
+import type { AgentPowerRequest } from '../cluster/messages/server/power.ts';
+import { powerByIpmi } from './ipmi.ts';
+import { failedOutcome, type PowerCommand, type PowerOutcome } from './command.ts';
+import { powerByRedfish } from './redfish.ts';
 import type { Power } from './setting.ts';
 import { type WakeNetwork, wake } from './wake.ts';
 
@@ -21,72 +21,72 @@ export interface PowerResult {
   readonly outcome: PowerOutcome;
 }
 
-/** Observations about a node: its cards, from farm.yaml or else as they were seen, and if its agent reports. */
-export interface Seen {
+/** A node's configured or observed MAC addresses, and whether its agent reports. */
+export interface ObservedNode {
   readonly cards: readonly Mac[];
   readonly reports: boolean;
-  /** Has the node's agent run the program. Throws if the agent does not answer. */
-  readonly tellAgent: (program: PowerQuestion['program']) => Promise<unknown>;
+  /** Throws if the agent does not reply. */
+  readonly runOnAgent: (program: AgentPowerRequest['program']) => Promise<unknown>;
 }
 
-/** Number of nodes that are switched at once: ipmitool is a process for each, and a rack that starts in one instant trips its fuse. */
-const atOnce = 32;
+/** Each node needs an ipmitool process, and starting a whole rack at once trips its breaker. */
+const maxConcurrentNodes = 32;
 
-export function orderPower<Node extends PowerTarget>(
+export function runPowerCommand<Node extends PowerTarget>(
   nodes: readonly Node[],
-  order: PowerOrder | 'restart',
+  command: PowerCommand | 'restart',
   directory: string,
-  seen: (node: Node) => Seen,
+  seen: (node: Node) => ObservedNode,
 ): Promise<readonly PowerResult[]> {
-  return inParallel(nodes, atOnce, async (node) => {
+  return inParallel(nodes, maxConcurrentNodes, async (node) => {
     const { power } = node.profile;
     const known = seen(node);
-    if (order === 'restart' || (order === 'shutdown' && power.kind === 'wol' && known.reports)) {
-      return { node: node.name, by: 'agent', outcome: await orderByAgent(node, order, known) };
+    if (command === 'restart' || (command === 'shutdown' && power.kind === 'wol' && known.reports)) {
+      return { node: node.name, by: 'agent', outcome: await powerByAgent(node, command, known) };
     }
-    return { node: node.name, by: power.kind, outcome: await outcomeFor(node, order, directory, known) };
+    return { node: node.name, by: power.kind, outcome: await outcomeFor(node, command, directory, known) };
   });
 }
 
-async function orderByAgent({ name }: PowerTarget, order: 'restart' | 'shutdown', { reports, tellAgent }: Seen): Promise<PowerOutcome> {
+async function powerByAgent({ name }: PowerTarget, command: 'restart' | 'shutdown', { reports, runOnAgent }: ObservedNode): Promise<PowerOutcome> {
   if (!reports) return { kind: 'failed', reason: 'its agent does not report', remedy: `if it is off: farm power on ${name}` };
   try {
-    await tellAgent(order === 'restart' ? 'reboot' : 'poweroff');
-    return { kind: 'told', detail: order === 'restart' ? 'it restarts' : 'it shuts down' };
+    await runOnAgent(command === 'restart' ? 'reboot' : 'poweroff');
+    return { kind: 'told', detail: command === 'restart' ? 'it restarts' : 'it shuts down' };
   } catch (error) {
-    return failedBy(error);
+    return failedOutcome(error);
   }
 }
 
-async function outcomeFor(node: PowerTarget, order: PowerOrder, directory: string, seen: Seen): Promise<PowerOutcome> {
+async function outcomeFor(node: PowerTarget, command: PowerCommand, directory: string, seen: ObservedNode): Promise<PowerOutcome> {
   const { power } = node.profile;
   try {
     switch (power.kind) {
       case 'wol':
-        return await orderByWake(node, order, seen);
+        return await powerByWake(node, command, seen);
       case 'ipmi':
-        return await orderByIpmi(power, order, directory);
+        return await powerByIpmi(power, command, directory);
       case 'redfish':
-        return await orderByRedfish(power, order, directory);
+        return await powerByRedfish(power, command, directory);
     }
   } catch (error) {
-    return failedBy(error);
+    return failedOutcome(error);
   }
 }
 
-async function orderByWake(node: PowerTarget, order: PowerOrder, { cards, reports }: Seen): Promise<PowerOutcome> {
-  if (order === 'status') {
+async function powerByWake(node: PowerTarget, command: PowerCommand, { cards: macs, reports }: ObservedNode): Promise<PowerOutcome> {
+  if (command === 'status') {
     return reports ? { kind: 'state', state: 'on', detail: 'its agent reports' } : { kind: 'state', state: 'unknown', detail: 'its agent does not report' };
   }
-  if (order !== 'on') {
-    const orderly = order === 'cycle' ? `restart ${node.name}` : `off ${node.name} --soft`;
+  if (command !== 'on') {
+    const orderly = command === 'cycle' ? `restart ${node.name}` : `off ${node.name} --soft`;
     const remedy = `while its agent reports: farm power ${orderly}; or give it \`power: ipmi\` or \`redfish\` in farm.yaml`;
     return { kind: 'failed', reason: 'Wake-on-LAN can only switch on', remedy };
   }
-  if (cards.length === 0) return { kind: 'failed', reason: 'the MAC address of its card is not known', remedy: `farm node set ${node.name} mac=MAC` };
-  // Only one of the cards may be able to wake the machine.
-  for (const card of cards) await wake(card, node.network);
+  if (macs.length === 0) return { kind: 'failed', reason: 'the MAC address of its NIC is not known', remedy: `farm node set ${node.name} mac=MAC` };
+  // Possibly only one NIC supports Wake-on-LAN.
+  for (const mac of macs) await wake(mac, node.network);
   const { link } = node.network;
   const way = link.kind === 'direct' ? `on ${link.interface}` : 'through the router, which has to pass directed broadcasts';
-  return { kind: 'told', detail: `magic packet to ${cards.join(', ')} ${way}` };
+  return { kind: 'told', detail: `magic packet to ${macs.join(', ')} ${way}` };
 }

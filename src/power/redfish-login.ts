@@ -2,42 +2,42 @@
 import * as z from 'zod';
 import { FarmError } from '../base/errors.ts';
 import type { Controller } from './controller.ts';
-import { messageIn, type RedfishAnswer, type RedfishDoor, type RedfishRequest, referenceSchema, requireSuccess, resourceIn } from './redfish-answer.ts';
+import { errorMessageSuffix, type RedfishResponse, type RedfishTransport, type RedfishRequest, referenceSchema, requireSuccess, parseResource } from './redfish-response.ts';
 
 const rootSchema = z.object({ Links: z.object({ Sessions: referenceSchema.optional() }).optional() });
 
 export class RedfishLogin {
-  private readonly door: RedfishDoor;
+  private readonly transport: RedfishTransport;
   private readonly controller: Controller;
   private session: { readonly token: string; readonly link: string } | undefined;
 
-  constructor(door: RedfishDoor, controller: Controller) {
-    this.door = door;
+  constructor(transport: RedfishTransport, controller: Controller) {
+    this.transport = transport;
     this.controller = controller;
   }
 
-  /** Sends a request as the user. Opens a session at most once for it: if the service needs one, or if the last one has expired. Throws `power.refused`. */
-  async send(request: RedfishRequest): Promise<RedfishAnswer> {
-    let answer = await this.door(this.signed(request));
-    // A service that offers Basic has refused the password itself, and another try would count towards locking the account.
-    const isWrongPassword = this.session === undefined && /\bbasic\b/i.test(answer.headers['www-authenticate'] ?? '');
-    if (answer.status === 401 && !isWrongPassword) {
+  /** Sends an authenticated request, opening at most one session if required or expired. Throws `power.refused`. */
+  async send(request: RedfishRequest): Promise<RedfishResponse> {
+    let response = await this.transport(this.withCredentials(request));
+    // If Basic is offered, the password was wrong; retrying would count towards lockout.
+    const isWrongPassword = this.session === undefined && /\bbasic\b/i.test(response.headers['www-authenticate'] ?? '');
+    if (response.status === 401 && !isWrongPassword) {
       await this.openSession();
-      if (this.session !== undefined) answer = await this.door(this.signed(request));
+      if (this.session !== undefined) response = await this.transport(this.withCredentials(request));
     }
-    this.requireAccess(answer);
-    return answer;
+    this.requireAccess(response);
+    return response;
   }
 
-  /** Ends the session, if there is one: controllers have room for only a few. */
+  /** Closes any session: controllers allow only a few. */
   async logOut(): Promise<void> {
     if (this.session === undefined) return;
-    const answer = await this.door(this.signed({ method: 'DELETE', link: this.session.link }));
-    const hasExpired = answer.status === 401 || answer.status === 404;
-    if (!hasExpired) requireSuccess(answer);
+    const response = await this.transport(this.withCredentials({ method: 'DELETE', link: this.session.link }));
+    const hasExpired = response.status === 401 || response.status === 404;
+    if (!hasExpired) requireSuccess(response);
   }
 
-  private signed(request: RedfishRequest): RedfishRequest {
+  private withCredentials(request: RedfishRequest): RedfishRequest {
     const { user, password } = this.controller;
     const proof =
       this.session === undefined ? { authorization: `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}` } : { 'x-auth-token': this.session.token };
@@ -48,22 +48,22 @@ export class RedfishLogin {
   private async openSession(): Promise<void> {
     const { address, user, password } = this.controller;
     this.session = undefined;
-    const root = await this.door({ method: 'GET', link: '/redfish/v1/' });
+    const root = await this.transport({ method: 'GET', link: '/redfish/v1/' });
     this.requireAccess(root);
-    const sessions = resourceIn(root, rootSchema).Links?.Sessions;
+    const sessions = parseResource(root, rootSchema).Links?.Sessions;
     if (sessions === undefined) return;
-    const answer = await this.door({ method: 'POST', link: sessions['@odata.id'], body: { UserName: user, Password: password } });
-    this.requireAccess(answer);
-    requireSuccess(answer);
-    const { 'x-auth-token': token, location } = answer.headers;
+    const response = await this.transport({ method: 'POST', link: sessions['@odata.id'], body: { UserName: user, Password: password } });
+    this.requireAccess(response);
+    requireSuccess(response);
+    const { 'x-auth-token': token, location } = response.headers;
     if (typeof token !== 'string') throw new FarmError('power.redfish', `${address} opens a session without an X-Auth-Token`, 'update its firmware');
-    this.session = { token, link: location ?? resourceIn(answer, referenceSchema)['@odata.id'] };
+    this.session = { token, link: location ?? parseResource(response, referenceSchema)['@odata.id'] };
   }
 
-  private requireAccess({ status, text }: RedfishAnswer): void {
+  private requireAccess({ status, text }: RedfishResponse): void {
     if (status !== 401 && status !== 403) return;
     const { address, user } = this.controller;
     const hint = status === 401 ? 'compare `user` and the password file with its own settings' : 'give that user the role Operator in the controller';
-    throw new FarmError('power.refused', `${address} refuses user ${user}${messageIn(text)}`, hint);
+    throw new FarmError('power.refused', `${address} refuses user ${user}${errorMessageSuffix(text)}`, hint);
   }
 }

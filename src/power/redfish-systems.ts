@@ -1,7 +1,7 @@
-// Finds a node's computer system among those of a Redfish service, whose list may have several pages (DSP0266).
+// Finds a node's ComputerSystem in a paginated Redfish collection (DSP0266).
 import * as z from 'zod';
 import { FarmError } from '../base/errors.ts';
-import { linkSchema, type RedfishDoor, referenceSchema, resourceIn } from './redfish-answer.ts';
+import { linkSchema, type RedfishTransport, referenceSchema, parseResource } from './redfish-response.ts';
 
 const pageSchema = z.object({
   Members: z.array(referenceSchema).max(1000),
@@ -9,23 +9,23 @@ const pageSchema = z.object({
   '@odata.nextLink': linkSchema.nullish(),
 });
 
-/** Pages that are read at most: a faulty service may lead from page to page without end. */
-const pagesMax = 100;
+/** Guards against endless pagination. */
+const maxPages = 100;
 
 /** Returns the link of the system with this Id, or of the only one. Throws `power.redfish`. */
-export async function findSystem(door: RedfishDoor, id: string | undefined): Promise<string> {
+export async function findSystem(transport: RedfishTransport, id: string | undefined): Promise<string> {
   const links = new Map<string, string>();
   let next: string | undefined = '/redfish/v1/Systems';
   for (let count = 0; next !== undefined && (id === undefined || !links.has(id)); count++) {
-    if (count === pagesMax) throw new FarmError('power.redfish', `the controller's list of systems has more than ${pagesMax} pages`, 'update its firmware');
-    const page: z.output<typeof pageSchema> = resourceIn(await door({ method: 'GET', link: next }), pageSchema);
+    if (count === maxPages) throw new FarmError('power.redfish', `the controller's list of systems has more than ${maxPages} pages`, 'update its firmware');
+    const page: z.output<typeof pageSchema> = parseResource(await transport({ method: 'GET', link: next }), pageSchema);
     for (const { '@odata.id': link } of page.Members) links.set(link.replace(/\/$/, '').split('/').at(-1) ?? '', link);
     next = page['Members@odata.nextLink'] ?? page['@odata.nextLink'] ?? undefined;
   }
   const [only] = links.size === 1 ? links.values() : [];
   const found = id === undefined ? only : links.get(id);
   if (found !== undefined) return found;
-  const complaint = id === undefined ? `the controller has ${links.size} computer systems` : `the controller has no computer system ${id}`;
+  const message = id === undefined ? `the controller has ${links.size} computer systems` : `the controller has no computer system ${id}`;
   const hint = links.size === 0 ? 'compare its address' : `write \`system\` to \`power.redfish\`: one of ${[...links.keys()].join(', ')}`;
-  throw new FarmError('power.redfish', complaint, hint);
+  throw new FarmError('power.redfish', message, hint);
 }

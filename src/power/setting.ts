@@ -1,5 +1,4 @@
-// Reads `power:` of farm.yaml, which says how a node is switched on and off.
-// A profile may say what its nodes have in common, and a node its own address.
+// The `power:` setting of farm.yaml. A profile can hold common values and each node its address.
 import * as z from 'zod';
 
 const bmcKeys = {
@@ -14,16 +13,16 @@ const bmcKeys = {
     .optional(),
   password_file: z.string().min(1).optional(),
 };
-const wolShape = z.strictObject({});
+const wolSchema = z.strictObject({});
 /** Privilege levels of an IPMI session, the highest first. */
 export const privileges = ['administrator', 'operator', 'user'] as const;
-const ipmiShape = z.strictObject({
+const ipmiSchema = z.strictObject({
   ...bmcKeys,
   privilege: z.enum(privileges).optional(),
   /** Number of the cipher suite. Suite 0 checks no password. */
   cipher: z.int().min(1).max(17).optional(),
 });
-const redfishShape = z.strictObject({
+const redfishSchema = z.strictObject({
   ...bmcKeys,
   system: z
     .string()
@@ -33,36 +32,36 @@ const redfishShape = z.strictObject({
   insecure: z.boolean().optional(),
 });
 
-const powerShape = z.strictObject({ wol: wolShape.optional(), ipmi: ipmiShape.optional(), redfish: redfishShape.optional() });
+const powerObjectSchema = z.strictObject({ wol: wolSchema.optional(), ipmi: ipmiSchema.optional(), redfish: redfishSchema.optional() });
 
-/** Shapes of the maps below `power`, for complaints about unknown keys. */
-export const powerShapes = { power: powerShape, 'power.wol': wolShape, 'power.ipmi': ipmiShape, 'power.redfish': redfishShape };
+/** Used to report unknown keys. */
+export const powerSchemasByPath = { power: powerObjectSchema, 'power.wol': wolSchema, 'power.ipmi': ipmiSchema, 'power.redfish': redfishSchema };
 
 /** Schema of `wol`, or of `{ ipmi: { address: 10.9.0.1, user: admin, password_file: bmc-password } }`. */
 export const powerSchema = z
-  .preprocess((value) => (typeof value === 'string' ? { [value]: {} } : value), powerShape)
+  .preprocess((value) => (typeof value === 'string' ? { [value]: {} } : value), powerObjectSchema)
   .transform(({ wol, ipmi, redfish }, context): Power => {
-    const said = [
+    const settings = [
       ...(wol === undefined ? [] : [{ kind: 'wol' } as const]),
       ...(ipmi === undefined ? [] : [{ kind: 'ipmi', ...ipmi } as const]),
       ...(redfish === undefined ? [] : [{ kind: 'redfish', ...redfish } as const]),
     ];
-    const [power] = said;
-    if (power !== undefined && said.length === 1) return power;
+    const [power] = settings;
+    if (power !== undefined && settings.length === 1) return power;
     context.addIssue({ code: 'custom', message: 'expected one of wol, ipmi, redfish' });
     return z.NEVER;
   });
 
 /** Settings of one kind. A key that is still missing is reported when the node is to be switched. */
-export type IpmiPower = { readonly kind: 'ipmi' } & Readonly<z.output<typeof ipmiShape>>;
-export type RedfishPower = { readonly kind: 'redfish' } & Readonly<z.output<typeof redfishShape>>;
+export type IpmiPower = { readonly kind: 'ipmi' } & Readonly<z.output<typeof ipmiSchema>>;
+export type RedfishPower = { readonly kind: 'redfish' } & Readonly<z.output<typeof redfishSchema>>;
 export type Power = { readonly kind: 'wol' } | IpmiPower | RedfishPower;
 
-/** Joins the settings of a node and its profiles, the nearest first, whose kind counts; each key comes from the nearest setting of that kind. */
-export function inheritedPower(said: readonly Power[]): Power {
-  const [nearest] = said;
+/** Merges settings, most specific first. The first decides the kind; keys are inherited only within that kind. */
+export function inheritedPower(settings: readonly Power[]): Power {
+  const [nearest] = settings;
   if (nearest === undefined) return { kind: 'wol' };
   let whole: Power = nearest;
-  for (const each of said) if (each.kind === nearest.kind) whole = { ...each, ...whole };
+  for (const each of settings) if (each.kind === nearest.kind) whole = { ...each, ...whole };
   return whole;
 }

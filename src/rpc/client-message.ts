@@ -1,18 +1,16 @@
-// ONC RPC messages as a client needs them: writes calls and reads replies. RFC 5531 9.
-// The server's side is in message.ts.
+// Client side of ONC RPC: encodes calls and decodes replies (RFC 5531 9). See message.ts for the server side.
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
-import { authBodyMax, flavors, messageTypes, rpcVersion } from './message.ts';
+import { maxAuthBytes, flavors, messageTypes, rpcVersion } from './message.ts';
 import { readOpaque, writeOpaque, writeString } from './xdr.ts';
 
-/** A procedure of a program on another machine. */
 export interface RemoteProcedure {
   readonly program: number;
   readonly version: number;
   readonly procedure: number;
 }
 
-/** Returns a credential of root, as lockd and the clients of rpcbind send. */
+/** AUTH_SYS as root, like lockd and rpcbind clients. */
 function rootCredential(): Buffer {
   const body = new ByteWriter(32);
   body.u32(0);
@@ -23,7 +21,6 @@ function rootCredential(): Buffer {
 
 const credential = rootCredential();
 
-/** Returns the message of a call. */
 export function encodeCall(xid: number, { program, version, procedure }: RemoteProcedure, args: (writer: ByteWriter) => void): Buffer {
   const writer = new ByteWriter();
   for (const word of [xid, messageTypes.call, rpcVersion, program, version, procedure, flavors.unix]) writer.u32(word);
@@ -36,7 +33,7 @@ export function encodeCall(xid: number, { program, version, procedure }: RemoteP
 
 export interface DecodedReply {
   readonly xid: number;
-  /** A reader at the beginning of the results; undefined if the call was refused. */
+  /** Positioned at the results; undefined if the call was rejected. */
   readonly results: ByteReader | undefined;
 }
 
@@ -47,6 +44,6 @@ export function decodeReply(message: Buffer): DecodedReply {
   if (reader.u32() !== messageTypes.reply) throw new WireError('rpc.type', 4, 'not a reply');
   if (reader.u32() !== 0) return { xid, results: undefined };
   reader.u32();
-  readOpaque(reader, authBodyMax);
+  readOpaque(reader, maxAuthBytes);
   return { xid, results: reader.u32() === 0 ? reader : undefined };
 }

@@ -1,26 +1,23 @@
-// RPC over TCP: reads calls from a connection and sends the answers. RFC 5531 11.
+// Server side of an RPC connection over TCP (RFC 5531 11).
 import type { Socket } from 'node:net';
 import { nextTick } from 'node:process';
 import { ByteWriter } from '../base/bytes.ts';
-import { sentence, WireError } from '../base/errors.ts';
+import { errorMessage, WireError } from '../base/errors.ts';
 import type { RpcLimits } from './limits.ts';
 import type { Reply, Tail } from './message.ts';
 import { lastFragment, RecordReader } from './record.ts';
 
-/**
- * First size of the buffer for answers, in bytes: enough for several small calls. A ByteWriter grows. It is below half of `Buffer.poolSize`, so that the
- * memory comes from Node's pool.
- */
+/** Initial reply buffer size in bytes, enough for several small replies. Below half of `Buffer.poolSize`, so it comes from Node's pool. */
 const writerCapacity = 2048;
 
-/** Largest tail, in bytes, that is copied behind its reply. A chunk of its own would cost as much as copying some KiB. */
-const copiedBytes = 4096;
+/** Small tails are copied into the reply, since a separate chunk costs as much as copying a few KiB. */
+const maxCopiedTailBytes = 4096;
 
 interface ConnectionEvents {
   readonly answer: (message: Buffer) => Reply | Promise<Reply>;
   /** Writes a reply and returns its tail. */
   readonly encode: (writer: ByteWriter, reply: Reply) => Tail | undefined;
-  /** Reports that the connection was closed because of a message that cannot be read or answered. */
+  /** Called when a malformed or unanswerable message closes the connection. */
   readonly dropped: (reason: string) => void;
 }
 
@@ -29,13 +26,12 @@ export class Connection {
   private readonly limits: RpcLimits;
   private readonly events: ConnectionEvents;
   private readonly records: RecordReader;
-  /** Settles when the connection is closed, for whatever reason. */
   readonly closed: Promise<void>;
   private inFlight = 0;
-  /** Whole chunks that are sent with the next flush. */
+  /** Completed chunks for the next flush. */
   private chunks: Buffer[] = [];
-  /** Functions to call when these chunks are sent. */
-  private tails: (() => void)[] = [];
+  /** Called once those chunks are sent. */
+  private sentCallbacks: (() => void)[] = [];
   /** The chunk that is being written. */
   private writer: ByteWriter | undefined;
   private queuedBytes = 0;
@@ -52,20 +48,20 @@ export class Connection {
     socket.setKeepAlive(true, 60_000);
     socket.setTimeout(limits.idleTime, () => this.closeIfIdle());
     socket.on('data', (chunk: Buffer) => {
-      if (this.ending) return; // the client sends the call again on its next connection
+      if (this.ending) return; // the client retransmits after reconnecting
       this.records.push(chunk);
       this.pump();
     });
     socket.on('drain', () => this.pump());
     this.closed = new Promise((resolve) => socket.on('close', () => resolve()));
     socket.resume(); // the socket may have been paused before it was handed over
-    socket.on('error', () => socket.destroy()); // a client that vanished; 'close' follows
+    socket.on('error', () => socket.destroy()); // the client disconnected; 'close' follows
   }
 
-  /** Accepts no more calls; ends the connection when those under way are answered. */
+  /** Stops accepting calls, and closes once pending ones are answered. */
   end(): void {
     this.ending = true;
-    this.socket.resume(); // to notice the client's end; and a socket that is closed with unread bytes is reset, which would lose answers
+    this.socket.resume(); // keep reading to see EOF; closing with unread data would send a reset and lose replies
     this.endIfDone();
   }
 
@@ -81,15 +77,15 @@ export class Connection {
     return this.ending || this.inFlight >= this.limits.inFlight || this.queuedBytes + this.socket.writableLength >= this.limits.outputBytes;
   }
 
-  /** Answers the calls that have arrived, until none is left or the connection is full. Goes on when a call has ended, or at the next 'drain'. */
+  /** Handles received calls until a limit is reached. Resumes when a call completes or on 'drain'. */
   private pump(): void {
     if (this.pumping || this.socket.destroyed) return;
     this.pumping = true;
     try {
-      for (let record = this.take(); record !== undefined; record = this.take()) this.handle(record);
+      for (let record = this.nextRecord(); record !== undefined; record = this.nextRecord()) this.handle(record);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.events.dropped(sentence(error));
+      this.events.dropped(errorMessage(error));
       this.socket.destroy();
       return;
     } finally {
@@ -100,12 +96,12 @@ export class Connection {
     if (!full) this.socket.resume();
     else {
       this.socket.pause();
-      // The event 'drain' does not come if the kernel took all answers at once, so this goes on by itself, after other connections had their turn.
+      // No 'drain' fires if the kernel accepted everything, so reschedule after other connections have run.
       if (!this.isFull()) setImmediate(() => this.pump());
     }
   }
 
-  private take(): Buffer | undefined {
+  private nextRecord(): Buffer | undefined {
     return this.isFull() ? undefined : this.records.next();
   }
 
@@ -123,13 +119,13 @@ export class Connection {
         this.flushSoon();
       },
       (error: unknown) => {
-        this.events.dropped(sentence(error));
+        this.events.dropped(errorMessage(error));
         this.socket.destroy();
       },
     );
   }
 
-  /** Adds a reply as a record of one fragment. */
+  /** Queues a reply as a single-fragment record. */
   private append(reply: Reply): void {
     this.writer ??= new ByteWriter(writerCapacity);
     const { writer } = this;
@@ -140,17 +136,17 @@ export class Connection {
     writer.setU32(start, (lastFragment | length) >>> 0);
     this.queuedBytes += length + 4;
     if (tail === undefined) return;
-    if (tail.bytes.length <= copiedBytes) {
+    if (tail.bytes.length <= maxCopiedTailBytes) {
       writer.put(tail.bytes);
       tail.sent?.();
       return;
     }
     this.chunks.push(writer.bytes(), tail.bytes);
-    if (tail.sent !== undefined) this.tails.push(tail.sent);
+    if (tail.sent !== undefined) this.sentCallbacks.push(tail.sent);
     this.writer = undefined;
   }
 
-  /** Sends answers at the end of this turn of the event loop, so that all that become ready in it are sent together. */
+  /** Batches the replies that become ready in this tick. */
   private flushSoon(): void {
     if (this.flushing) return;
     this.flushing = true;
@@ -164,20 +160,20 @@ export class Connection {
 
   private flush(): void {
     if (this.writer !== undefined) this.chunks.push(this.writer.bytes());
-    const { chunks, tails } = this;
+    const { chunks, sentCallbacks } = this;
     const last = chunks.pop();
     if (last === undefined) return;
     this.chunks = [];
-    this.tails = [];
+    this.sentCallbacks = [];
     this.writer = undefined;
     this.queuedBytes = 0;
     if (this.socket.destroyed) return;
     if (chunks.length > 0) this.socket.cork();
     for (const chunk of chunks) this.socket.write(chunk);
-    if (tails.length === 0) this.socket.write(last);
+    if (sentCallbacks.length === 0) this.socket.write(last);
     else {
       this.socket.write(last, () => {
-        for (const sent of tails) sent();
+        for (const sent of sentCallbacks) sent();
       });
     }
     if (chunks.length > 0) this.socket.uncork();

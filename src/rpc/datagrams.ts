@@ -1,16 +1,16 @@
-// RPC over UDP: each call is one datagram, and so is its answer. RFC 5531 5, RFC 1813 2.2.
+// RPC over UDP: one datagram per call and reply (RFC 5531 5, RFC 1813 2.2).
 import { type Ipv4, ipv4FromPeer } from '../base/addresses.ts';
 import { ByteWriter } from '../base/bytes.ts';
-import { sentence, WireError } from '../base/errors.ts';
+import { errorMessage, WireError } from '../base/errors.ts';
 import type { openUdp } from '../base/network/datagrams.ts';
 import type { RpcLimits } from './limits.ts';
 import type { Reply, Tail } from './message.ts';
 import type { Peer } from './program.ts';
 
-/** Most bytes in a UDP datagram over IPv4. */
-const datagramMax = 65_507;
+/** Maximum UDP payload over IPv4. */
+const maxDatagramBytes = 65_507;
 
-/** First size of the buffer for an answer, in bytes: enough for a small call. A ByteWriter grows. */
+/** Initial reply buffer size in bytes. */
 const writerCapacity = 256;
 
 type Socket = Awaited<ReturnType<typeof openUdp>>;
@@ -24,12 +24,12 @@ interface DatagramEvents {
   readonly answer: (peer: Peer, message: Buffer) => Reply | Promise<Reply>;
   /** Writes a reply and returns its tail. */
   readonly encode: (writer: ByteWriter, reply: Reply) => Tail | undefined;
-  /** Reports that a call or its answer was dropped; the client sends the call again. */
+  /** Called when a call or reply is dropped; the client will retransmit. */
   readonly dropped: (client: Ipv4, reason: string) => void;
 }
 
-/** Serves the calls that arrive on `socket`. UDP cannot slow a sender down, so calls above the limits are dropped. */
-export class Datagrams {
+/** UDP has no flow control, so calls over the limits are dropped. */
+export class DatagramServer {
   private readonly socket: Socket;
   private readonly limits: RpcLimits;
   private readonly events: DatagramEvents;
@@ -44,7 +44,7 @@ export class Datagrams {
     socket.on('message', (message: Buffer, from: Sender) => this.handle(message, from));
   }
 
-  /** Accepts no more calls; settles when those under way are answered. */
+  /** Stops accepting calls, and resolves once pending ones are answered. */
   end(): Promise<void> {
     this.state = 'ending';
     return new Promise((resolve) => {
@@ -53,7 +53,7 @@ export class Datagrams {
     });
   }
 
-  /** Closes the socket. Calls that are still under way get no answer. */
+  /** Pending calls get no reply. */
   close(): Promise<void> {
     this.state = 'closed';
     return new Promise((resolve) => this.socket.close(() => resolve()));
@@ -72,7 +72,7 @@ export class Datagrams {
       else this.send(client, from, reply);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.events.dropped(client, sentence(error));
+      this.events.dropped(client, errorMessage(error));
     }
   }
 
@@ -88,7 +88,7 @@ export class Datagrams {
         done();
       },
       (error: unknown) => {
-        this.events.dropped(client, sentence(error));
+        this.events.dropped(client, errorMessage(error));
         done();
       },
     );
@@ -98,8 +98,8 @@ export class Datagrams {
     if (this.state === 'closed') return;
     let writer = new ByteWriter(writerCapacity);
     let tail = this.events.encode(writer, reply);
-    if (writer.length + (tail?.bytes.length ?? 0) > datagramMax) {
-      // An answer that does not fit becomes an error, because the client would wait for ever; over TCP the call may succeed.
+    if (writer.length + (tail?.bytes.length ?? 0) > maxDatagramBytes) {
+      // Replace an oversized reply with an error, or the client would wait forever. The call may succeed over TCP.
       writer = new ByteWriter(writerCapacity);
       tail = this.events.encode(writer, { kind: 'system-error', xid: reply.xid });
     }
@@ -114,7 +114,7 @@ export class Datagrams {
         if (error) this.events.dropped(client, error.message);
       });
     } catch (error) {
-      this.events.dropped(client, sentence(error)); // the sender's port is 0
+      this.events.dropped(client, errorMessage(error)); // the sender's port is 0
     }
   }
 }

@@ -1,24 +1,21 @@
-// Limits of an RPC server: connections, calls under way, sizes and times.
+// Resource limits and timeouts of an RPC server.
 
 export interface RpcLimits {
-  /** Longest message that is accepted, in bytes: a WRITE of 1 MiB with its header. */
+  /** Maximum message size: a 1 MiB WRITE plus its header. */
   readonly recordBytes: number;
-  /** Number of connections of all clients. */
+  /** Maximum connections in total. */
   readonly connections: number;
-  /** Number of connections from one address: 16 of a kernel client (nconnect=16) and some of other programs. */
+  /** Per address: 16 for a kernel client (nconnect=16), plus other programs. */
   readonly connectionsPerClient: number;
-  /** Number of calls of one connection that may be under way; further ones are not read yet. */
+  /** Maximum concurrent calls per connection before reading pauses. */
   readonly inFlight: number;
-  /** Number of calls over UDP, of all clients, that may be under way; further ones are dropped, and the clients repeat them. */
+  /** Maximum concurrent UDP calls in total. Excess calls are dropped, and clients retransmit. */
   readonly datagramsInFlight: number;
-  /**
-   * Most bytes of answers that may wait to be sent on one connection; no more of its calls are read until it takes them. Over UDP, the limit is for all
-   * clients together.
-   */
+  /** Maximum unsent reply bytes per connection before reading pauses. For UDP, shared by all clients. */
   readonly outputBytes: number;
-  /** Time without traffic after which a connection is closed, in milliseconds. Clients in the kernel close theirs after 300 s. */
+  /** Idle timeout in milliseconds. Kernel clients close their connections after 300 s. */
   readonly idleTime: number;
-  /** Time that `close` waits for calls under way and for clients to take their answers, in milliseconds. */
+  /** How long `close` waits for pending calls and replies, in milliseconds. */
   readonly closingTime: number;
 }
 

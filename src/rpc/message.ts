@@ -1,20 +1,19 @@
-// ONC RPC messages as a server needs them: reads calls and writes replies. RFC 5531 9 and appendix A.
-// The client's side is in client-message.ts.
+// Server side of ONC RPC: decodes calls and encodes replies (RFC 5531 9, appendix A). See client-message.ts for the client side.
 import { ByteReader, type ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 import { readOpaque, readString } from './xdr.ts';
 
 /** Longest body of a credential or verifier, in bytes (RFC 5531 8.2). */
-export const authBodyMax = 400;
-/** Limits of AUTH_SYS: length of the machine name, and number of further groups (RFC 5531 appendix A). */
-const machineNameMax = 255;
-const groupsMax = 16;
+export const maxAuthBytes = 400;
+/** AUTH_SYS limits (RFC 5531 appendix A). */
+const maxMachineNameBytes = 255;
+const maxGroups = 16;
 
 export const rpcVersion = 2;
 export const messageTypes = { call: 0, reply: 1 } as const;
 export const flavors = { none: 0, unix: 1 } as const;
 
-/** The user that the client claims to call for. AUTH_UNIX is the older name of AUTH_SYS. */
+/** The caller's claimed identity. AUTH_UNIX is the old name of AUTH_SYS. */
 export type Credential =
   | { readonly flavor: 'none' }
   | { readonly flavor: 'unix'; readonly machine: string; readonly uid: number; readonly gid: number; readonly gids: readonly number[] };
@@ -33,7 +32,7 @@ type Denied =
   | { readonly kind: 'denied'; readonly xid: number; readonly reason: 'rpc-mismatch' }
   | { readonly kind: 'denied'; readonly xid: number; readonly reason: keyof typeof authStatus };
 
-/** Bytes that are sent after a reply without being copied; their number is a multiple of four. */
+/** Zero-copy data sent after a reply. Its length is a multiple of four. */
 export interface Tail {
   readonly bytes: Buffer;
   /** Called at most once, when `bytes` are not needed any more. */
@@ -48,14 +47,14 @@ export interface Body {
 
 export type Reply =
   | Denied
-  /** The whole message of a reply that another process made. */
+  /** An encoded reply from another process. */
   | { readonly kind: 'relayed'; readonly xid: number; readonly message: Buffer }
   | { readonly kind: 'success'; readonly xid: number; readonly body: Body }
   | { readonly kind: 'program-mismatch'; readonly xid: number; readonly low: number; readonly high: number }
   | { readonly kind: 'program-unavailable' | 'procedure-unavailable' | 'garbage-arguments' | 'system-error'; readonly xid: number };
 
-/** Thrown if a call gets no reply. The connection is then closed, and the client sends the call again on the next one. */
-export class Unanswered extends Error {}
+/** Closes the connection, so that the client reconnects and retransmits. */
+export class NoReplyError extends Error {}
 
 /** accept_stat of RFC 5531 9. */
 const acceptStatus = {
@@ -67,17 +66,14 @@ const acceptStatus = {
   'system-error': 5,
 } as const;
 
-/**
- * auth_stat of RFC 5531 9. As on the Linux server, AUTH_BADCRED also answers unknown flavors; clients then try AUTH_SYS. AUTH_TOOWEAK answers calls from a
- * source port that any program may use.
- */
+/** auth_stat (RFC 5531 9). As in Linux, unknown flavors get AUTH_BADCRED, which makes clients try AUTH_SYS. AUTH_TOOWEAK rejects unprivileged source ports. */
 const authStatus = { 'bad-credential': 1, 'too-weak': 5 } as const;
 
-/** Reads a call up to its arguments, where the reader then stands. Throws `WireError` for a message that is not a call or too short to be answered. */
+/** Decodes the header, leaving the reader at the arguments. Throws `WireError` for a truncated or non-call message. */
 export function decodeCall(reader: ByteReader): Call | Denied {
   const xid = reader.u32();
   const type = reader.u32();
-  if (type !== messageTypes.call) throw new WireError('rpc.type', 4, `message type ${type} is no call`);
+  if (type !== messageTypes.call) throw new WireError('rpc.type', 4, `message type ${type} is not a call`);
   if (reader.u32() !== rpcVersion) return { kind: 'denied', xid, reason: 'rpc-mismatch' };
   const program = reader.u32();
   const version = reader.u32();
@@ -87,13 +83,13 @@ export function decodeCall(reader: ByteReader): Call | Denied {
   return { kind: 'call', xid, program, version, procedure, credential };
 }
 
-/** Reads credential and verifier. Returns undefined for an unknown flavor, and for a body that does not fit its flavor. */
+/** Reads the credential and verifier. Returns undefined for an unknown flavor or malformed body. */
 function decodeAuthentication(reader: ByteReader): Credential | undefined {
   try {
     const flavor = reader.u32();
-    const body = readOpaque(reader, authBodyMax);
+    const body = readOpaque(reader, maxAuthBytes);
     reader.u32();
-    readOpaque(reader, authBodyMax); // the verifier of AUTH_NONE and AUTH_SYS says nothing
+    readOpaque(reader, maxAuthBytes); // AUTH_NONE and AUTH_SYS do not use the verifier
     if (flavor === flavors.none) return { flavor: 'none' };
     return flavor === flavors.unix ? decodeUnixCredential(new ByteReader(body)) : undefined;
   } catch (error) {
@@ -103,12 +99,12 @@ function decodeAuthentication(reader: ByteReader): Credential | undefined {
 }
 
 function decodeUnixCredential(reader: ByteReader): Credential {
-  reader.u32(); // stamp: any number the caller likes
-  const machine = readString(reader, machineNameMax);
+  reader.u32(); // stamp (arbitrary)
+  const machine = readString(reader, maxMachineNameBytes);
   const uid = reader.u32();
   const gid = reader.u32();
   const count = reader.u32();
-  if (count > groupsMax) throw new WireError('rpc.groups', reader.offset, `${count} groups, ${groupsMax} are allowed`);
+  if (count > maxGroups) throw new WireError('rpc.groups', reader.offset, `${count} groups, ${maxGroups} are allowed`);
   const gids: number[] = [];
   for (let index = 0; index < count; index += 1) gids.push(reader.u32());
   return { flavor: 'unix', machine, uid, gid, gids };

@@ -5,28 +5,25 @@ import { WireError } from '../base/errors.ts';
 export const lastFragment = 0x8000_0000;
 
 const headerBytes = 4;
-/** Most pieces of one record. A record of many tiny fragments is allowed by the RFC, but would take too much memory, and no client sends one. */
-const piecesMax = 4096;
+/** The RFC allows many tiny fragments, but they waste memory and no client sends them. */
+const maxSlices = 4096;
 
-/**
- * Takes the chunks of a connection and returns whole records. A record that arrived in one chunk is a view of that chunk, not a copy. `next` throws
- * `WireError` `rpc.record` for a record above `most` bytes; after that the connection cannot be read any further.
- */
+/** Reassembles records, without copying those that arrive in one chunk. `next` throws `WireError` `rpc.record` for a record over `maxBytes`, after which the stream is unusable. */
 export class RecordReader {
-  private readonly most: number;
+  private readonly maxBytes: number;
   private chunks: Buffer[] = [];
   private chunk: Buffer | undefined;
   private at = 0;
-  /** Header of the current fragment, as far as it has arrived. */
+  /** The current fragment's header, possibly incomplete. */
   private header = 0;
   private headerLeft = headerBytes;
   private fragmentLeft = 0;
   private last = false;
-  private pieces: Buffer[] = [];
+  private slices: Buffer[] = [];
   private length = 0;
 
-  constructor(most: number) {
-    this.most = most;
+  constructor(maxBytes: number) {
+    this.maxBytes = maxBytes;
   }
 
   push(chunk: Buffer): void {
@@ -59,8 +56,8 @@ export class RecordReader {
     if (this.headerLeft === 0) {
       this.last = this.header >= lastFragment;
       this.fragmentLeft = this.header & ~lastFragment;
-      if (this.length + this.fragmentLeft > this.most || this.pieces.length > piecesMax) {
-        throw new WireError('rpc.record', this.at, `a record above ${this.most} bytes or ${piecesMax} pieces`);
+      if (this.length + this.fragmentLeft > this.maxBytes || this.slices.length > maxSlices) {
+        throw new WireError('rpc.record', this.at, `a record above ${this.maxBytes} bytes or ${maxSlices} pieces`);
       }
     }
     this.advance(available);
@@ -68,7 +65,7 @@ export class RecordReader {
 
   private readFragment(chunk: Buffer): void {
     const available = Math.min(this.fragmentLeft, chunk.length - this.at);
-    this.pieces.push(chunk.subarray(this.at, this.at + available));
+    this.slices.push(chunk.subarray(this.at, this.at + available));
     this.length += available;
     this.fragmentLeft -= available;
     this.advance(available);
@@ -83,9 +80,9 @@ export class RecordReader {
   }
 
   private takeRecord(): Buffer {
-    const [first] = this.pieces;
-    const record = first !== undefined && this.pieces.length === 1 ? first : Buffer.concat(this.pieces, this.length);
-    this.pieces = [];
+    const [first] = this.slices;
+    const record = first !== undefined && this.slices.length === 1 ? first : Buffer.concat(this.slices, this.length);
+    this.slices = [];
     this.length = 0;
     return record;
   }

@@ -1,113 +1,109 @@
-// Remembers answers to calls that must not run twice: the "duplicate request cache" of RFC 1813 4.1.
-// A client that lost its connection sends its calls again on the next one, with the same xid and the same bytes.
+// The duplicate request cache for non-idempotent calls (RFC 1813 4.1). After reconnecting, a client retransmits calls with the same xid and bytes.
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { flavors, type Reply } from './message.ts';
 
-/** Answers that are kept for one client: as many as its calls under way, which are some hundreds at most on Linux. */
-const answersPerClient = 512;
-/** Answers that are kept for all clients; with their attributes they take some 90 MB. */
-const answersInAll = 131_072;
-/** Time for which an answer is kept, in milliseconds: twice the time after which a Linux client repeats a call by default (timeo=600). */
-const answerLifetime = 120_000;
-/**
- * Offsets in a call: the flavor of its credential, and the stamp that begins a credential of AUTH_SYS. Linux up to 4.19 writes the time there, so a call that is
- * sent again has another stamp (RFC 5531 9 and appendix A).
- */
+/** Covers a client's in-flight calls: at most a few hundred on Linux. */
+const maxRepliesPerClient = 512;
+/** About 90 MB, including attributes. */
+const maxCachedReplies = 131_072;
+/** Twice Linux's default retransmission timeout (timeo=600). */
+const replyTtlMs = 120_000;
+/** Offsets of the credential flavor and the AUTH_SYS stamp (RFC 5531 9, appendix A). Linux up to 4.19 stamps the current time, so retransmissions differ there. */
 const flavorOffset = 24;
 const stampOffset = 32;
 const stampBytes = 4;
-/** Number of bytes of a call that go into its checksum: all of a call that changes names, the beginning of a WRITE. */
-const summedBytes = 512;
+/** Covers a whole directory operation, or the start of a WRITE. */
+const checksumBytes = 512;
 
-interface Answer {
+interface CachedReply {
   readonly at: number;
   /** The reply, or a promise of it while the call is running. */
   reply: Reply | Promise<Reply>;
 }
 
-/** Answers to one client by key of the call, the oldest first. */
-type Answers = Map<string, Answer>;
+/** Keyed by `callKey`, oldest first. */
+type ClientReplies = Map<string, CachedReply>;
 
 export class ReplyCache {
   private readonly clock: Clock;
-  private readonly most: number;
-  /** Answers by client. The client whose last call is the oldest comes first; clients without answers are removed. */
-  private readonly clients = new Map<Ipv4, Answers>();
+  private readonly maxEntries: number;
+  /** Least recently active client first. Clients without entries are removed. */
+  private readonly clients = new Map<Ipv4, ClientReplies>();
   private count = 0;
 
-  constructor(clock: Clock, most = answersInAll) {
+  constructor(clock: Clock, maxEntries = maxCachedReplies) {
     this.clock = clock;
-    this.most = most;
+    this.maxEntries = maxEntries;
   }
 
-  /** Returns the remembered answer to this message of this client; if there is none, runs `perform` with the call's key and remembers its answer. */
+  /** Returns the cached reply, or runs `perform` and caches its result. */
   once(client: Ipv4, message: Buffer, perform: (key: string) => Reply | Promise<Reply>): Reply | Promise<Reply> {
     const now = this.clock.now();
-    const answers = this.clients.get(client) ?? new Map<string, Answer>();
+    const entries = this.clients.get(client) ?? new Map<string, CachedReply>();
     this.clients.delete(client);
-    this.clients.set(client, answers);
-    this.forgetOld(answers, now);
+    this.clients.set(client, entries);
+    this.evictExpired(entries, now);
     const key = callKey(message);
-    const known = answers.get(key);
+    const known = entries.get(key);
     if (known !== undefined) return known.reply;
-    const answer: Answer = { at: now, reply: perform(key) };
-    answers.set(key, answer);
+    const entry: CachedReply = { at: now, reply: perform(key) };
+    entries.set(key, entry);
     this.count += 1;
-    this.makeRoom(answers);
-    if (answer.reply instanceof Promise) {
-      answer.reply.then(
-        (reply) => this.settle(client, key, answer, reply),
-        () => this.forget(client, key, answer),
+    this.evictOverLimit(entries);
+    if (entry.reply instanceof Promise) {
+      entry.reply.then(
+        (reply) => this.settle(client, key, entry, reply),
+        () => this.forget(client, key, entry),
       );
-    } else this.settle(client, key, answer, answer.reply);
-    return answer.reply;
+    } else this.settle(client, key, entry, entry.reply);
+    return entry.reply;
   }
 
-  private forgetOld(answers: Answers, now: number): void {
-    for (const [key, { at }] of answers) {
-      if (now - at < answerLifetime) return;
-      answers.delete(key);
+  private evictExpired(entries: ClientReplies, now: number): void {
+    for (const [key, { at }] of entries) {
+      if (now - at < replyTtlMs) return;
+      entries.delete(key);
       this.count -= 1;
     }
   }
 
-  private makeRoom(answers: Answers): void {
-    if (answers.size > answersPerClient) this.forgetFirst(answers);
-    if (this.count <= this.most) return;
-    for (const [client, least] of this.clients) {
-      this.forgetFirst(least);
-      if (least.size === 0) this.clients.delete(client);
+  private evictOverLimit(entries: ClientReplies): void {
+    if (entries.size > maxRepliesPerClient) this.evictOldest(entries);
+    if (this.count <= this.maxEntries) return;
+    for (const [client, oldestEntries] of this.clients) {
+      this.evictOldest(oldestEntries);
+      if (oldestEntries.size === 0) this.clients.delete(client);
       return;
     }
   }
 
-  private forgetFirst(answers: Answers): void {
-    for (const key of answers.keys()) {
-      answers.delete(key);
+  private evictOldest(entries: ClientReplies): void {
+    for (const key of entries.keys()) {
+      entries.delete(key);
       this.count -= 1;
       return;
     }
   }
 
-  /** Stores the reply of a call that has ended. Errors of the RPC layer are not remembered, because the next try may succeed. */
-  private settle(client: Ipv4, key: string, answer: Answer, reply: Reply): void {
-    answer.reply = reply;
-    if (reply.kind !== 'success' && reply.kind !== 'relayed') this.forget(client, key, answer);
+  /** RPC-level errors are not cached, since a retry may succeed. */
+  private settle(client: Ipv4, key: string, entry: CachedReply, reply: Reply): void {
+    entry.reply = reply;
+    if (reply.kind !== 'success' && reply.kind !== 'relayed') this.forget(client, key, entry);
   }
 
-  private forget(client: Ipv4, key: string, answer: Answer): void {
-    const answers = this.clients.get(client);
-    if (answers?.get(key) !== answer) return;
-    answers.delete(key);
+  private forget(client: Ipv4, key: string, entry: CachedReply): void {
+    const entries = this.clients.get(client);
+    if (entries?.get(key) !== entry) return;
+    entries.delete(key);
     this.count -= 1;
-    if (answers.size === 0) this.clients.delete(client);
+    if (entries.size === 0) this.clients.delete(client);
   }
 }
 
 /** Returns the key of a call: its xid, its length and a 32-bit FNV-1a checksum of its first bytes without the stamp. */
 function callKey(message: Buffer): string {
-  const end = Math.min(message.length, summedBytes);
+  const end = Math.min(message.length, checksumBytes);
   const hasStamp = end >= stampOffset + stampBytes && message.readUInt32BE(flavorOffset) === flavors.unix;
   let sum = 0x811c_9dc5;
   for (let at = 4; at < end; at += 1) {

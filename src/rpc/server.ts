@@ -1,26 +1,23 @@
-// The RPC server: listens on TCP and UDP, gives each call to its program and sends the reply back. RFC 5531.
+// RPC server over TCP and UDP (RFC 5531).
 import { createServer, type Server, type Socket } from 'node:net';
 import { type Ipv4, ipv4FromPeer } from '../base/addresses.ts';
-import { FarmError, sentence, systemCode } from '../base/errors.ts';
+import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { openUdp } from '../base/network/datagrams.ts';
-import { takePassed } from '../base/network/passed-sockets.ts';
+import { claimPassedSocket } from '../base/network/passed-sockets.ts';
 import type { Service } from '../base/service.ts';
 import { Connection } from './connection.ts';
-import { Datagrams } from './datagrams.ts';
+import { DatagramServer } from './datagrams.ts';
 import { defaultLimits, type RpcLimits } from './limits.ts';
 import type { Reply } from './message.ts';
-import { type AnswerContext, answer, encodeAnswer, type PassOn, type Peer, type Program, type Transport } from './program.ts';
+import { type DispatchContext, dispatchCall, encodeReplySafely, type CallForwarder, type Peer, type Program, type Transport } from './program.ts';
 import type { ReplyCache } from './reply-cache.ts';
 
-/**
- * Size of the receive buffer for UDP, in bytes: room for the calls that several clients send at once, up to 64 KiB each. The system allows no more than
- * net.core.rmem_max, unless UDP is bound to one interface.
- */
+/** UDP receive buffer in bytes, for bursts of calls of up to 64 KiB each. Capped by net.core.rmem_max unless bound to an interface. */
 const receiveBuffer = 4 * 1024 * 1024;
 
 /** Number of tries to find a port that is free for both TCP and UDP. */
-const portTries = 10;
+const maxPortAttempts = 10;
 
 export interface RpcServerOptions {
   /** Name of the server in the log and in messages: `nfs`, `portmap`. */
@@ -29,15 +26,15 @@ export interface RpcServerOptions {
   /** Port for TCP and UDP; 0 takes any free one. */
   readonly port: number;
   readonly transports: readonly Transport[];
-  /** The only network interface on which UDP is received. With it, the receive buffer for UDP can have its full size. */
+  /** Binds UDP to this interface, which also allows the full receive buffer size. */
   readonly interface?: string;
   readonly programs: readonly Program[];
-  /** Serves only clients with a source port below 1024, which only root can use on a Unix machine. NULL is always served. Default false. */
+  /** Requires a source port below 1024, except for NULL. Default false. */
   readonly privileged?: boolean;
-  /** Remembers the answers of procedures that must not run twice. */
+  /** For non-idempotent procedures. */
   readonly replies?: ReplyCache;
-  /** See `AnswerContext`. */
-  readonly passOn?: PassOn;
+  /** See `CallForwarder`. */
+  readonly passOn?: CallForwarder;
   readonly limits?: Partial<RpcLimits>;
   readonly log: Log;
 }
@@ -52,8 +49,8 @@ export async function startRpcServer(options: RpcServerOptions): Promise<RpcServ
     try {
       return await start(options);
     } catch (error) {
-      const unlucky = options.port === 0 && systemCode(error) === 'port.taken' && tries < portTries;
-      if (!unlucky) throw error;
+      const shouldRetry = options.port === 0 && systemCode(error) === 'port.taken' && tries < maxPortAttempts;
+      if (!shouldRetry) throw error;
     }
   }
 }
@@ -91,13 +88,13 @@ async function start(options: RpcServerOptions): Promise<RpcService> {
   return { name, port, sockets, close };
 }
 
-/** The part of an RPC server that answers calls. It has no listening socket of its own. */
+/** An RPC server without a listening socket. */
 export interface RpcAcceptor {
-  /** Serves a connection that was accepted elsewhere, and is paused. */
+  /** Serves a paused connection that was accepted elsewhere. */
   readonly accept: (socket: Socket) => void;
-  /** Returns the answer to a call that arrived by another way than a connection. Throws `WireError` for a message that is not a call. */
+  /** Handles a call that did not arrive over TCP. Throws `WireError` if the message is not a call. */
   readonly answer: (peer: Peer, message: Buffer) => Reply | Promise<Reply>;
-  /** Accepts no more calls, waits for those under way, then ends all connections. */
+  /** Drains pending calls, then closes all connections. */
   readonly close: () => Promise<void>;
 }
 
@@ -105,23 +102,23 @@ type RpcAcceptorOptions = Pick<RpcServerOptions, 'name' | 'programs' | 'privileg
 
 export function openAcceptor({ name, programs, privileged = false, replies, passOn, limits: given, log }: RpcAcceptorOptions): RpcAcceptor {
   const limits = { ...defaultLimits, ...given };
-  const answering: AnswerContext = {
+  const context: DispatchContext = {
     programs: new Map(programs.map((program) => [program.number, program])),
     privileged,
     replies,
     passOn,
-    fault: rpcFault(name, log),
+    fault: rpcErrorLogger(name, log),
   };
   const connections = new Map<Connection, Ipv4>();
   return {
-    accept: (socket) => accept(socket, connections, answering, limits, name, log),
-    answer: (peer, message) => answer(answering, peer, message),
+    accept: (socket) => accept(socket, connections, context, limits, name, log),
+    answer: (peer, message) => dispatchCall(context, peer, message),
     close: () => endConnections(connections, limits),
   };
 }
 
-/** Returns a function that logs exceptions which are faults of a procedure. */
-export function rpcFault(server: string, log: Log): AnswerContext['fault'] {
+/** Returns a logger for unexpected exceptions in procedures. */
+export function rpcErrorLogger(server: string, log: Log): DispatchContext['fault'] {
   return (procedure, error) => log('error', 'rpc.fault', { server, procedure, error: error instanceof Error ? error.stack : String(error) });
 }
 
@@ -135,38 +132,38 @@ export async function serveDatagrams({ name, address, port, interface: device, a
   const limits = { ...defaultLimits, ...given };
   const socket = await openUdp({ address, port, receiveBuffer, ...(device !== undefined && { interface: device }) });
   socket.on('error', (error) => log('warn', 'rpc.udp', { server: name, error: error.message }));
-  const fault = rpcFault(name, log);
-  const datagrams = new Datagrams(socket, limits, {
+  const fault = rpcErrorLogger(name, log);
+  const datagrams = new DatagramServer(socket, limits, {
     answer,
-    encode: (writer, reply) => encodeAnswer({ fault }, writer, reply),
+    encode: (writer, reply) => encodeReplySafely({ fault }, writer, reply),
     dropped: (client, reason) => log('debug', 'rpc.dropped', { server: name, client, reason }),
   });
   const bound = socket.address().port;
   return { name, port: bound, sockets: [`udp ${address}:${bound}`], close: () => closeDatagrams(datagrams, limits) };
 }
 
-function accept(socket: Socket, connections: Map<Connection, Ipv4>, answering: AnswerContext, limits: RpcLimits, server: string, log: Log): void {
+function accept(socket: Socket, connections: Map<Connection, Ipv4>, context: DispatchContext, limits: RpcLimits, server: string, log: Log): void {
   const client = ipv4FromPeer(socket.remoteAddress ?? '');
   const port = socket.remotePort ?? 0;
-  const refusal = client === undefined ? 'not an IPv4 client' : crowded(connections, client, limits);
+  const refusal = client === undefined ? 'not an IPv4 client' : connectionLimitReason(connections, client, limits);
   if (client === undefined || refusal !== undefined) {
     log('warn', 'rpc.refused', { server, client, reason: refusal });
-    socket.on('error', () => {}); // the connection is refused, so errors at its end do not matter
+    socket.on('error', () => {}); // ignore errors on a refused connection
     socket.destroy();
     return;
   }
   const peer: Peer = { client, port, transport: 'tcp' };
   const connection = new Connection(socket, limits, {
-    answer: (message) => answer(answering, peer, message),
-    encode: (writer, reply) => encodeAnswer(answering, writer, reply),
+    answer: (message) => dispatchCall(context, peer, message),
+    encode: (writer, reply) => encodeReplySafely(context, writer, reply),
     dropped: (reason) => log('warn', 'rpc.dropped', { server, client, reason }),
   });
   connections.set(connection, client);
   socket.on('close', () => connections.delete(connection));
 }
 
-/** Returns the reason if one more connection of `client` would be too many; undefined if it is accepted. */
-function crowded(connections: ReadonlyMap<Connection, Ipv4>, client: Ipv4, limits: RpcLimits): string | undefined {
+/** Returns undefined if another connection is allowed. */
+function connectionLimitReason(connections: ReadonlyMap<Connection, Ipv4>, client: Ipv4, limits: RpcLimits): string | undefined {
   if (connections.size >= limits.connections) return `more than ${limits.connections} connections`;
   let ofClient = 0;
   for (const other of connections.values()) if (other === client) ofClient += 1;
@@ -177,7 +174,7 @@ function crowded(connections: ReadonlyMap<Connection, Ipv4>, client: Ipv4, limit
 export function listen(server: Server, address: Ipv4, port: number): Promise<number> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);
-    const fd = takePassed({ transport: 'tcp', address, port });
+    const fd = claimPassedSocket({ transport: 'tcp', address, port });
     server.listen(fd === undefined ? { port, host: address } : { fd }, () => {
       server.off('error', reject);
       const bound = server.address();
@@ -196,20 +193,20 @@ async function endConnections(connections: ReadonlyMap<Connection, Ipv4>, limits
   const open = [...connections.keys()];
   const closed = Promise.all(open.map((connection) => connection.closed));
   for (const connection of open) connection.end();
-  const impatience = setTimeout(() => {
+  const closeTimer = setTimeout(() => {
     for (const connection of open) connection.destroy();
   }, limits.closingTime);
   await closed;
-  clearTimeout(impatience);
+  clearTimeout(closeTimer);
 }
 
-async function closeDatagrams(datagrams: Datagrams, limits: RpcLimits): Promise<void> {
-  let impatience: NodeJS.Timeout | undefined;
+async function closeDatagrams(datagrams: DatagramServer, limits: RpcLimits): Promise<void> {
+  let closeTimer: NodeJS.Timeout | undefined;
   await new Promise<void>((resolve) => {
-    impatience = setTimeout(resolve, limits.closingTime);
+    closeTimer = setTimeout(resolve, limits.closingTime);
     void datagrams.end().then(resolve);
   });
-  clearTimeout(impatience);
+  clearTimeout(closeTimer);
   await datagrams.close();
 }
 
@@ -220,6 +217,6 @@ export function bindError(error: unknown, name: string, address: Ipv4, port: num
   const where = `${name} cannot listen on ${address} port ${port}`;
   if (code === 'EADDRINUSE') return new FarmError('port.taken', `${where}: another program has it`, `find it with: ss -lnp 'sport = :${port}'`, error);
   if (code === 'EACCES') return new FarmError('port.privilege', `${where}: not permitted`, 'ports below 1024 need root, or CAP_NET_BIND_SERVICE', error);
-  if (code === 'EADDRNOTAVAIL') return new FarmError('address.absent', `${where}: it is no address of this machine`, 'list them with: ip -br address', error);
-  return code === undefined ? error : new FarmError('port.unusable', `${where}: ${sentence(error)}`, undefined, error);
+  if (code === 'EADDRNOTAVAIL') return new FarmError('address.absent', `${where}: it is not an address of this machine`, 'list them with: ip -br address', error);
+  return code === undefined ? error : new FarmError('port.unusable', `${where}: ${errorMessage(error)}`, undefined, error);
 }

@@ -2,7 +2,7 @@
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 
-/** Returns the number of bytes that fill `length` bytes up to a multiple of four (RFC 4506 3). */
+/** Returns the padding needed to reach a multiple of four bytes (RFC 4506 3). */
 export function padding(length: number): number {
   return -length & 3;
 }
@@ -14,23 +14,23 @@ export function readFixedOpaque(reader: ByteReader, length: number): Buffer {
   return bytes;
 }
 
-/** Reads opaque data of variable length, as a view. Throws `WireError` `xdr.length` if it has more than `most` bytes. */
-export function readOpaque(reader: ByteReader, most: number): Buffer {
+/** Reads variable-length opaque data as a view. Throws `WireError` `xdr.length` above `maxBytes`. */
+export function readOpaque(reader: ByteReader, maxBytes: number): Buffer {
   const at = reader.offset;
   const length = reader.u32();
-  if (length > most) throw new WireError('xdr.length', at, `${length} bytes of opaque data where ${most} are allowed`);
+  if (length > maxBytes) throw new WireError('xdr.length', at, `${length} bytes of opaque data where ${maxBytes} are allowed`);
   return readFixedOpaque(reader, length);
 }
 
-/** Reads a string of at most `most` bytes, one character a byte (latin1): XDR says ASCII, but file names can have any bytes. */
-export function readString(reader: ByteReader, most: number): string {
-  return readOpaque(reader, most).toString('latin1');
+/** Decodes as latin1: XDR specifies ASCII, but file names can contain any bytes. */
+export function readString(reader: ByteReader, maxBytes: number): string {
+  return readOpaque(reader, maxBytes).toString('latin1');
 }
 
 export function readBool(reader: ByteReader): boolean {
   const at = reader.offset;
   const value = reader.u32();
-  if (value > 1) throw new WireError('xdr.bool', at, `${value} is no boolean`);
+  if (value > 1) throw new WireError('xdr.bool', at, `${value} is not a boolean`);
   return value === 1;
 }
 
@@ -39,13 +39,13 @@ export function readOptional<Value>(reader: ByteReader, read: (reader: ByteReade
   return readBool(reader) ? read(reader) : undefined;
 }
 
-/** Reads an enumeration, or the discriminant of a union; `words` are those for 0, 1, 2 and so on. Throws `WireError` `xdr.enum` for any other number. */
-export function readEnum<Word>(reader: ByteReader, words: readonly Word[]): Word {
+/** Reads an enum or union discriminant as an index into `members`. Throws `WireError` `xdr.enum` if out of range. */
+export function readEnum<Member>(reader: ByteReader, members: readonly Member[]): Member {
   const at = reader.offset;
   const value = reader.u32();
-  const word = words[value];
-  if (word === undefined) throw new WireError('xdr.enum', at, `${value} is none of ${words.join(', ')}`);
-  return word;
+  const member = members[value];
+  if (member === undefined) throw new WireError('xdr.enum', at, `${value} is none of ${members.join(', ')}`);
+  return member;
 }
 
 /** Reads an unsigned 64-bit number (hyper). Above 2^53 the result is rounded, so callers must compare it with a lower limit. */

@@ -36,18 +36,18 @@ const imageFile = /^images\/([a-z0-9][a-z0-9._-]*\/[0-9a-f]{12})\/((?:kernel|ini
 /** Names without a directory, by which loaders ask for their further files. */
 const bareLoader = /^(?:[\w-]+\.(?:kpxe|pxe|efi|0|c32|nbi)|memtest)$/i;
 
-/** Returns the boot files of a farm. `template` is the template of the iPXE menu; those of the other menus lie beside it. */
+/** `template` is the iPXE menu template; the other templates are in the same directory. */
 export function bootFiles(live: LiveFarm, plan: (node: Node, action?: BootAction) => BootPlan | undefined, template: MenuTemplate): BootFiles {
   const templates: MenuTemplates = {
     ipxe: template,
-    autoexec: beside(template, menuTemplateNames.autoexec),
-    pxelinux: beside(template, menuTemplateNames.pxelinux),
-    grub: beside(template, menuTemplateNames.grub),
+    autoexec: siblingTemplate(template, menuTemplateNames.autoexec),
+    pxelinux: siblingTemplate(template, menuTemplateNames.pxelinux),
+    grub: siblingTemplate(template, menuTemplateNames.grub),
   };
   const images = imagesDirectory(live.directory);
 
   /** Returns the node that the menu's path names, or else the node that has the client's address. */
-  const whose = ({ of }: MenuRequest, client: Ipv4): Node | undefined => {
+  const nodeForRequest = ({ of }: MenuRequest, client: Ipv4): Node | undefined => {
     const { byName, byMac, byUuid, byAddress } = live.published;
     if (of.by === 'name') return byName.get(of.name);
     const known = of.by === 'mac' ? byMac.get(of.mac) : of.by === 'uuid' ? byUuid.get(of.uuid) : of.by === 'address' ? byAddress.get(of.address) : undefined;
@@ -55,16 +55,16 @@ export function bootFiles(live: LiveFarm, plan: (node: Node, action?: BootAction
   };
 
   const menu = (request: MenuRequest, client: Ipv4, action: BootAction | undefined): BootFileFound | undefined => {
-    const node = whose(request, client);
+    const node = nodeForRequest(request, client);
     const planned = node === undefined ? undefined : plan(node, action);
-    // A loader that names its card in the path is on that card, whatever was seen of the others.
+    // A MAC address in the path overrides the NIC last seen.
     const boot =
       planned?.mac !== undefined && request.of.by === 'mac' && live.published.byMac.get(request.of.mac) === node
         ? { ...planned, mac: request.of.mac }
         : planned;
     if (node === undefined || boot === undefined) {
-      const byCard = request.menu === 'grub' && request.of.by === 'client';
-      return byCard ? { body: { kind: 'text', text: grubByCard }, stage: 'loader', detail: 'grub.cfg' } : undefined;
+      const redirectByMac = request.menu === 'grub' && request.of.by === 'client';
+      return redirectByMac ? { body: { kind: 'text', text: grubConfigByMac }, stage: 'loader', detail: 'grub.cfg' } : undefined;
     }
     if (request.menu === 'nbi') return netBootImage(images, node, boot);
     const text = renderMenu(request.menu, templates, live.published.farm.name, boot);
@@ -88,23 +88,23 @@ export function bootFiles(live: LiveFarm, plan: (node: Node, action?: BootAction
       const node = live.published.byAddress.get(client);
       const boot = node === undefined ? undefined : plan(node);
       if (boot === undefined) return undefined;
-      return { body: { kind: 'file', directory: images, path: below(boot, `loaders/${path}`) }, stage: 'loader', detail: path };
+      return { body: { kind: 'file', directory: images, path: imageFilePath(boot, `loaders/${path}`) }, stage: 'loader', detail: path };
     },
   };
 }
 
 const menuNames = { ipxe: 'iPXE script', pxelinux: 'pxelinux.cfg', grub: 'grub.cfg' } as const;
 
-/** A grub.cfg for clients whose address another DHCP server gave: it leads to the menu of the node's card. Debian's GRUB itself asks for grub.cfg only. */
-const grubByCard = 'configfile $prefix/grub.cfg-01-$net_default_mac\nexit\n';
+/** Redirects clients of another DHCP server to their per-MAC menu. Debian's GRUB only requests grub.cfg. */
+const grubConfigByMac = 'configfile $prefix/grub.cfg-01-$net_default_mac\nexit\n';
 
-function beside({ origin }: MenuTemplate, name: string): MenuTemplate {
+function siblingTemplate({ origin }: MenuTemplate, name: string): MenuTemplate {
   const path = join(dirname(origin), name);
   return { origin: path, text: readFileSync(path, 'utf8') };
 }
 
 /** Returns the path of a file of the plan's image, below the directory of all images. */
-function below({ image }: BootPlan, file: string): string {
+function imageFilePath({ image }: BootPlan, file: string): string {
   return `${imagePath(image).slice('/images/'.length)}/${file}`;
 }
 
@@ -112,17 +112,17 @@ function below({ image }: BootPlan, file: string): string {
 function netBootImage(directory: string, node: Node, boot: BootPlan): BootFileFound | undefined {
   if (boot.action === 'local') return undefined;
   const found = { stage: 'kernel', detail: `net boot image, ${boot.action}`, menuOf: node } as const;
-  if (!startsKernel(boot.action)) return { ...found, body: { kind: 'file', directory, path: below(boot, 'loaders/memtest.nbi') } };
+  if (!startsKernel(boot.action)) return { ...found, body: { kind: 'file', directory, path: imageFilePath(boot, 'loaders/memtest.nbi') } };
   const patch = { offset: nbiCommandLineOffset, bytes: nbiCommandLine(kernelCommandLine(boot)) };
-  return { ...found, body: { kind: 'file', directory, path: below(boot, 'kernel.nbi'), patch } };
+  return { ...found, body: { kind: 'file', directory, path: imageFilePath(boot, 'kernel.nbi'), patch } };
 }
 
-/** Lists the addresses of all menus, for people. */
+/** Returns a human-readable list of menu URLs. */
 function index(nodes: readonly Node[]): string {
   return nodes.map(({ name }) => `${name}  /boot/${name}.ipxe  /boot/${name}.pxelinux  /boot/${name}.grub\n`).join('');
 }
 
-/** Opens a boot file for a TFTP transfer. Returns undefined if the file is not there. */
+/** Opens a boot file for TFTP; undefined if missing. */
 export async function tftpBody(body: BootFileBody): Promise<TftpFile | undefined> {
   if (body.kind === 'text') return tftpBytes(Buffer.from(body.text));
   const file = await tftpFileBelow(body.directory, body.path);

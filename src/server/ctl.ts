@@ -1,61 +1,61 @@
-// Passes orders of `farm ctl` from the command to the server, over the control socket, and returns the nodes' answers.
-import { FarmError, sentence, WireError } from '../base/errors.ts';
+// Forwards `farm ctl` commands over the control socket and returns the nodes' replies.
+import { FarmError, errorMessage, WireError } from '../base/errors.ts';
 import { fields, list, oneOf, readJson, text, texts } from '../base/fields.ts';
-import type { HttpAnswer } from '../boot/http/answers.ts';
+import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
-import { readResult, wordsComplaint } from '../cluster/messages/server/orders.ts';
+import { readResult, validateCtlArgs } from '../cluster/messages/server/ctl-commands.ts';
 import type { Farm } from '../farm/config/farm.ts';
-import { askServer } from '../farm/edit/ask-server.ts';
-import { type Orders, type Outcome, orderPatience } from '../farm/machines/waiting-orders.ts';
+import { callServer } from '../farm/edit/control-client.ts';
+import { type CtlQueue, type Outcome, ctlTimeoutMs } from '../farm/machines/ctl-queue.ts';
 import { selectNodes } from '../farm/select-nodes.ts';
 
-/** The resource of the control socket that takes orders (POST). It answers when all nodes have answered, or had their time. */
+/** POST endpoint; responds once every node has replied or timed out. */
 export const ctlPath = '/ctl';
 
-export interface CtlOrder {
+export interface CtlRequest {
   /** Names of nodes, or node sets. */
   readonly nodes: readonly string[];
   readonly words: readonly string[];
 }
 
-export interface CtlAnswer {
+export interface CtlReply {
   readonly node: string;
   readonly outcome: Outcome;
 }
 
-export async function onCtl({ method, body }: HttpRequest, orders: Orders, { farm }: { readonly farm: Farm }): Promise<HttpAnswer> {
+export async function onCtl({ method, body }: HttpRequest, orders: CtlQueue, { farm }: { readonly farm: Farm }): Promise<HttpResponse> {
   if (method !== 'POST') return { kind: 'error', status: 405, message: 'orders are posted' };
   try {
-    const { nodes, words } = readJson((body ?? Buffer.alloc(0)).toString(), readCtlOrder);
-    const given = selectNodes(farm, nodes).map(async ({ name, id }): Promise<CtlAnswer> => ({ node: name, outcome: await orders.give(id, words) }));
+    const { nodes, words } = readJson((body ?? Buffer.alloc(0)).toString(), readCtlRequest);
+    const given = selectNodes(farm, nodes).map(async ({ name, id }): Promise<CtlReply> => ({ node: name, outcome: await orders.submit(id, words) }));
     return { kind: 'json', value: await Promise.all(given) };
   } catch (error) {
     if (!(error instanceof FarmError || error instanceof WireError)) throw error;
-    return { kind: 'error', status: 400, message: sentence(error) };
+    return { kind: 'error', status: 400, message: errorMessage(error) };
   }
 }
 
 const nodesMax = 65_535;
 
-function readCtlOrder(value: unknown): CtlOrder {
+function readCtlRequest(value: unknown): CtlRequest {
   const from = fields(value, 'an order');
   const [nodes, words] = [texts(from, 'nodes', nodesMax), texts(from, 'words', nodesMax)];
-  const complaint = wordsComplaint(words);
-  if (complaint !== undefined) throw new FarmError('usage', complaint);
+  const problem = validateCtlArgs(words);
+  if (problem !== undefined) throw new FarmError('usage', problem);
   return { nodes, words };
 }
 
-function readCtlAnswer(value: unknown): CtlAnswer {
+function readCtlReply(value: unknown): CtlReply {
   const from = fields(value, 'an answer');
   const outcome = fields(from.get('outcome'), 'outcome');
   const isDone = oneOf(outcome, 'kind', ['done', 'silent']) === 'done';
   return { node: text(from, 'node'), outcome: isDone ? { kind: 'done', ...readResult(from.get('outcome')) } : { kind: 'silent' } };
 }
 
-/** Sends the order to the running server. Throws `FarmError` `serve.absent` or `ctl.refused`. */
-export async function giveOrder(directory: string, order: CtlOrder): Promise<readonly CtlAnswer[]> {
-  const answer = await askServer(directory, ctlPath, 2 * orderPatience, JSON.stringify(order));
-  if (answer === undefined) throw new FarmError('serve.absent', 'farm serve is not running, and nodes take orders from it', 'start it: farm serve');
+/** Throws `FarmError` `serve.absent` or `ctl.refused`. */
+export async function sendCtlRequest(directory: string, request: CtlRequest): Promise<readonly CtlReply[]> {
+  const answer = await callServer(directory, ctlPath, 2 * ctlTimeoutMs, JSON.stringify(request));
+  if (answer === undefined) throw new FarmError('serve.absent', 'farm serve is not running, and nodes get their commands from it', 'start it: farm serve');
   if (answer.status !== 200) throw new FarmError('ctl.refused', `the running server did not take it: ${answer.text.trim()}`);
-  return readJson(answer.text, (value) => list(new Map([['answers', value]]), 'answers', nodesMax, readCtlAnswer));
+  return readJson(answer.text, (value) => list(new Map([['answers', value]]), 'answers', nodesMax, readCtlReply));
 }

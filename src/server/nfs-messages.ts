@@ -9,22 +9,22 @@ import type { Mapping } from '../rpc/portmap/mappings.ts';
 /** The part of the published farm that can be sent. The process computes the rest. */
 export type Served = Pick<Published, 'farm' | 'overlay' | 'openmosixMap'>;
 
-/** A `Served`, packed once for all processes: its overlay, and the rest. */
+/** `Served`, serialized once for all processes. */
 export interface PackedServed {
   readonly overlay: PackedList;
   readonly rest: Uint8Array;
 }
 
-export type Question =
+export type NfsWorkerRequest =
   /** Removes all files that this node has written. */
   | { readonly kind: 'wipe'; readonly node: string }
-  /** Holds all private trees as they are, for a backup. `nodes` are those whose journals this process writes. */
+  /** Freezes all private trees for a backup. This process writes the journals of `nodes`. */
   | { readonly kind: 'hold'; readonly nodes: readonly string[] }
   /** Serves locks on this address, too. */
   | { readonly kind: 'locks'; readonly address: Ipv4 };
 
 /** The lock servers on one address: their sockets, and their entries for the port mapper. */
-export interface Answer {
+export interface LockServerInfo {
   readonly sockets: readonly string[];
   readonly mappings: readonly Mapping[];
 }
@@ -42,16 +42,16 @@ export type ToProcess =
   | { readonly kind: 'published'; readonly served: PackedServed }
   /** A client's connection. The socket is sent with the message. */
   | { readonly kind: 'connection' }
-  /** A question. The answer has the same number. */
-  | { readonly kind: 'ask'; readonly number: number; readonly question: Question }
+  /** A request; the reply carries the same number. */
+  | { readonly kind: 'ask'; readonly number: number; readonly question: NfsWorkerRequest }
   /** Releases the locks that the client with this address holds. */
   | { readonly kind: 'release'; readonly address: Ipv4; readonly why: string }
   | { readonly kind: 'close' };
 
 export type FromProcess =
   | { readonly kind: 'ready' }
-  /** The answer to a question. `error` is the reason if the process could not do it. */
-  | { readonly kind: 'answer'; readonly number: number; readonly answer: Answer | undefined; readonly error: string | undefined }
+  /** A reply; `error` is set on failure. */
+  | { readonly kind: 'answer'; readonly number: number; readonly answer: LockServerInfo | undefined; readonly error: string | undefined }
   | { readonly kind: 'log'; readonly level: Level; readonly event: string; readonly fields: Fields }
   /** An event of the NFS server. `begins` is true if a mount begins a boot of the client. */
   | { readonly kind: 'observed'; readonly event: NfsEvent; readonly begins: boolean };

@@ -1,4 +1,4 @@
-// Shares the nodes' NFS among several processes: passes each connection to the process that has the node's private tree.
+// Distributes NFS over several processes, routing each connection to the owner of the node's private tree.
 import { createServer, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { serialize } from 'node:v8';
@@ -11,17 +11,17 @@ import type { Service } from '../base/service.ts';
 import { nfsRelay } from '../farm/config/directory.ts';
 import { nfsProcessesMax } from '../farm/config/farm.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
-import { holdJournals } from '../farm/roots/held-moment.ts';
+import { holdJournals } from '../farm/roots/backup-hold.ts';
 import { finishWiping, privateTrees } from '../farm/roots/private-directories.ts';
 import { nfsPort, nfsVersions } from '../nfs/server.ts';
 import { mappingsOf } from '../rpc/portmap/mappings.ts';
 import { startPortmap } from '../rpc/portmap/server.ts';
 import type { Peer } from '../rpc/program.ts';
 import { bindError, listen, serveDatagrams } from '../rpc/server.ts';
-import { type MountObserver, NfsMember } from './nfs-member.ts';
+import { type MountObserver, NfsWorker } from './nfs-worker.ts';
 
-/** Milliseconds that the NFS processes of a killed `farm serve` get to notice that, and to end. */
-const orphanPatience = 5000;
+/** Time for the NFS processes of a killed `farm serve` to exit. */
+const orphanTimeoutMs = 5000;
 const transports = ['tcp', 'udp'] as const;
 
 export interface NfsProcessesOptions {
@@ -34,26 +34,26 @@ export interface NfsProcessesOptions {
 
 export class NfsProcesses {
   private readonly options: NfsProcessesOptions;
-  private readonly members: readonly NfsMember[];
+  private readonly workers: readonly NfsWorker[];
 
   private constructor(options: NfsProcessesOptions) {
     this.options = options;
     const { live, count, observe, log } = options;
     const relays = Array.from({ length: count }, (_, index) => nfsRelay(live.directory, index));
-    this.members = relays.map((_, index) => new NfsMember(index, relays, live, observe, log));
+    this.workers = relays.map((_, index) => new NfsWorker(index, relays, live, observe, log));
     live.onPublish(({ farm, openmosixMap }) => {
       const packed = { rest: serialize({ farm, openmosixMap }), overlay: live.packedOverlay() };
-      for (const member of this.members) member.publish(packed);
+      for (const worker of this.workers) worker.publish(packed);
     });
   }
 
   /** Starts the processes, and waits until all are ready. Throws `nfs.process` if one ends before that. */
   static async start(options: NfsProcessesOptions): Promise<NfsProcesses> {
-    await orphansGone(options.live.directory);
+    await waitForOrphans(options.live.directory);
     finishWiping(options.live.directory);
     const processes = new NfsProcesses(options);
     try {
-      await Promise.all(processes.members.map((member) => member.start()));
+      await Promise.all(processes.workers.map((worker) => worker.start()));
     } catch (error) {
       await processes.close();
       throw error;
@@ -72,13 +72,13 @@ export class NfsProcesses {
     };
     try {
       const port = await listen(server, address, nfsPort);
-      // Nobody waits for the callback of `close`: it comes when the processes have ended the connections that they were given, which is later.
+      // Do not await `close`: it completes only after the workers close their connections.
       closers.push(async () => void server.close());
       sockets.push(`tcp ${address}:${port}`);
-      const answer = (peer: Peer, message: Buffer) => this.memberOf(peer.client).relay.forward(peer, message);
+      const answer = (peer: Peer, message: Buffer) => this.workerFor(peer.client).relay.forward(peer, message);
       const udp = await serveDatagrams({ name: 'nfs', address, port, answer, log });
       closers.push(() => udp.close());
-      const locks = await this.sharing.serveLocks(address);
+      const locks = await this.sharedWorker.serveLocks(address);
       sockets.push(...locks.sockets);
       const mapper = await startPortmap({ address, mappings: [...mappingsOf(nfsVersions, transports, port), ...locks.mappings], log, clock });
       closers.push(() => mapper.close());
@@ -93,58 +93,58 @@ export class NfsProcesses {
   private handOver(socket: Socket): void {
     const client = ipv4FromPeer(socket.remoteAddress ?? '');
     if (client === undefined) socket.destroy();
-    else this.memberOf(client).take(socket);
+    else this.workerFor(client).take(socket);
   }
 
-  /** Returns the process that has the private tree of the node with this address. Neighbouring addresses, which often boot together, go to different processes. */
-  private memberOf(client: Ipv4): NfsMember {
-    const member = this.members[ipv4Number(client) % this.members.length];
-    if (member === undefined) throw new Error('there are no NFS processes');
-    return member;
+  /** Adjacent addresses often boot together, so they map to different processes. */
+  private workerFor(client: Ipv4): NfsWorker {
+    const worker = this.workers[ipv4Number(client) % this.workers.length];
+    if (worker === undefined) throw new Error('there are no NFS processes');
+    return worker;
   }
 
   /** Removes all files that a node has written. Throws `nfs.process`. */
   async wipe(node: string): Promise<void> {
-    await this.keeperOf(node).ask({ kind: 'wipe', node });
+    await this.treeOwner(node).ask({ kind: 'wipe', node });
   }
 
   async hold(): Promise<void> {
     const trees = privateTrees(this.options.live.directory);
-    await Promise.all(this.members.map((member) => member.ask({ kind: 'hold', nodes: trees.filter((node) => this.keeperOf(node) === member) })));
+    await Promise.all(this.workers.map((worker) => worker.ask({ kind: 'hold', nodes: trees.filter((node) => this.treeOwner(node) === worker) })));
   }
 
-  /** Returns the process that has a private tree. No process has the files of a node that has left the farm open: then any can have it. */
-  private keeperOf(node: string): NfsMember {
+  /** Returns a private tree's process. A removed node's tree is not open, so any will do. */
+  private treeOwner(node: string): NfsWorker {
     const address = this.options.live.published.byName.get(node)?.address;
-    return address === undefined ? this.sharing : this.memberOf(address);
+    return address === undefined ? this.sharedWorker : this.workerFor(address);
   }
 
   /** Releases the locks that the node with this address holds. */
   release(address: Ipv4, why: string): void {
-    this.sharing.release(address, why);
+    this.sharedWorker.release(address, why);
   }
 
-  /** The process that has the shared trees and the locks. */
-  private get sharing(): NfsMember {
-    const [first] = this.members;
+  /** Owns the shared trees and locks. */
+  private get sharedWorker(): NfsWorker {
+    const [first] = this.workers;
     if (first === undefined) throw new Error('there are no NFS processes');
     return first;
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.members.map((member) => member.close()));
+    await Promise.all(this.workers.map((worker) => worker.close()));
   }
 }
 
-/** Holds all private trees as they are, for a backup. Without NFS no process writes them. Throws `nfs.process`. */
+/** Freezes all private trees for a backup; directly if NFS is not running. Throws `nfs.process`. */
 export async function holdTrees(directory: string, processes: Promise<NfsProcesses> | undefined): Promise<void> {
   if (processes === undefined) holdJournals(directory, privateTrees(directory));
   else await (await processes).hold();
 }
 
-/** Waits until the NFS processes of a killed `farm serve` have ended: a journal has one writer. Throws `serve.running` if they do not end. */
-async function orphansGone(directory: string): Promise<void> {
-  const end = Date.now() + orphanPatience;
+/** Waits for a killed server's NFS processes, since a journal allows one writer. Throws `serve.running` on timeout. */
+async function waitForOrphans(directory: string): Promise<void> {
+  const end = Date.now() + orphanTimeoutMs;
   for (let index = 0; index < nfsProcessesMax; index += 1) {
     while (await isListening(nfsRelay(directory, index))) {
       if (Date.now() > end)

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Ipv4 } from '../base/addresses.ts';
 import { systemCode } from '../base/errors.ts';
-import type { HttpAnswer } from '../boot/http/answers.ts';
+import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
 import { tagClient } from '../farm/config/farm.ts';
 import type { Images } from '../farm/images/images.ts';
@@ -34,12 +34,8 @@ interface NodeFileSources {
   readonly sessions: BootSessions;
 }
 
-/**
- * Answers `/boot/<node>/overlay.tar`, `/boot/<node>/reinstall` and the `.sig` of each, to the address of that node alone. Outside a boot the overlay
- * has only the files that every user of the node can read. A boot medium knows no node's name, and has `medium/<image>/<version>` in its place.
- * Returns undefined if there is no such file for this client. Throws `FarmError` `overlay.size`, `image.*`.
- */
-export function nodeFile({ live, images, access, sessions }: NodeFileSources, request: HttpRequest, client: Ipv4): HttpAnswer | undefined {
+/** Serves `/boot/<node>/overlay.tar`, `/boot/<node>/reinstall` and their `.sig`, only to that node's address. Outside a boot, the overlay has only world-readable files. Boot media use `medium/<image>/<version>` for `<node>`. Returns undefined if not found. Throws `FarmError` `overlay.size`, `image.*`. */
+export function nodeFile({ live, images, access, sessions }: NodeFileSources, request: HttpRequest, client: Ipv4): HttpResponse | undefined {
   const node = live.published.byAddress.get(client);
   const [, name, ofMedium, file, suffix] = nodePath.exec(request.path) ?? [];
   if (node === undefined || (ofMedium === undefined && name !== node.name)) return undefined;
@@ -47,7 +43,7 @@ export function nodeFile({ live, images, access, sessions }: NodeFileSources, re
     return { kind: 'error', status: 410, message: `the farm has no image ${ofMedium} any more`, hint: 'make the medium again: farm media iso --all' };
   const isSignature = suffix !== undefined;
   if (file?.toLowerCase() === 'reinstall') {
-    const program = readIfThere(join(live.directory, reinstallFile));
+    const program = readIfExists(join(live.directory, reinstallFile));
     const isWithheld = program !== undefined && !access.isBooting(node, sessions.registersKey(node));
     return bytesOrSignature(live, isWithheld ? withheldProgram : program, isSignature);
   }
@@ -56,14 +52,14 @@ export function nodeFile({ live, images, access, sessions }: NodeFileSources, re
   const base = version === undefined ? undefined : images.base(version);
   if (base === undefined) return undefined;
   const withSecrets = isSignature ? access.wasGranted(node.name) : request.method === 'GET' && access.grant(node, sessions.registersKey(node, version));
-  // An initramfs must not start a root that lacks its keys, as it would after a restart of the server. If it is refused, it asks DHCP and tries again.
+  // After a server restart, an initramfs would get a root without keys. Refuse, so that it repeats DHCP and retries.
   if (!withSecrets && request.headers['user-agent'] === initramfsUserAgent)
     return { kind: 'error', status: 403, message: `the server has not seen ${node.name} begin a boot`, hint: 'a node that boots tries again by itself' };
   const bytes = overlayArchive(base, tagClient(live.published.farm, node), withSecrets ? 'all' : 'world-readable');
   return bytesOrSignature(live, bytes, isSignature);
 }
 
-function bytesOrSignature(live: LiveFarm, bytes: Buffer | undefined, isSignature: boolean): HttpAnswer | undefined {
+function bytesOrSignature(live: LiveFarm, bytes: Buffer | undefined, isSignature: boolean): HttpResponse | undefined {
   if (bytes === undefined) return undefined;
   const type = 'application/octet-stream';
   if (!isSignature) return { kind: 'bytes', bytes, type };
@@ -71,7 +67,7 @@ function bytesOrSignature(live: LiveFarm, bytes: Buffer | undefined, isSignature
   return key === undefined ? undefined : { kind: 'bytes', bytes: signBytes(key, bytes), type };
 }
 
-function readIfThere(path: string): Buffer | undefined {
+function readIfExists(path: string): Buffer | undefined {
   try {
     return readFileSync(path);
   } catch (error) {

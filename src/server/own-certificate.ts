@@ -1,35 +1,31 @@
-// Makes the certificate of a farm whose `tls` names none: signed by itself, by openssl-req(1).
+// Generates a self-signed certificate with openssl-req(1) if `tls` names none.
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { sentence, systemCode } from '../base/errors.ts';
+import { errorMessage, systemCode } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
-import { giveToOwner } from '../base/owner.ts';
+import { chownToDirectoryOwner } from '../base/owner.ts';
 import { run } from '../base/processes.ts';
 import { ownCertificate } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
 import { replaceFile } from '../farm/edit/edit-config.ts';
 
-/** Days for which the certificate is valid: Apple's systems take no longer ones. */
+/** The maximum that Apple systems accept. */
 const validDays = 825;
-/** Milliseconds before its end at which the certificate is made anew. */
-const renewal = 60 * 86_400_000;
+const renewBeforeMs = 60 * 86_400_000;
 
-/**
- * Makes the file with key and certificate, unless it is good for all of the server's addresses. Throws `program.missing`, `program.failed` and errors of the
- * file system, but only if there is no older certificate to go on with.
- */
-export async function makeOwnCertificate({ directory, name, networks, tls }: Farm, now: number, log: Log): Promise<void> {
+/** Generates key and certificate unless still valid for all server addresses. Throws `program.missing`, `program.failed` or file system errors only if no older certificate exists. */
+export async function ensureSelfSignedCertificate({ directory, name, networks, tls }: Farm, now: number, log: Log): Promise<void> {
   const path = ownCertificate(directory);
   if (tls?.certificate !== path) return;
   const addresses = [...new Set(networks.map(({ server }) => server))];
   const old = readCertificate(path);
-  if (old !== undefined && Date.parse(old.validTo) - now > renewal && addresses.every((address) => old.checkIP(address) !== undefined)) return;
+  if (old !== undefined && Date.parse(old.validTo) - now > renewBeforeMs && addresses.every((address) => old.checkIP(address) !== undefined)) return;
   try {
     replaceFile(path, await newPair(name, addresses), 0o600);
-    giveToOwner(path, directory);
+    chownToDirectoryOwner(path, directory);
   } catch (error) {
     if (old === undefined) throw error;
-    log('warn', 'tls.unrenewed', { path, reason: sentence(error) });
+    log('warn', 'tls.unrenewed', { path, reason: errorMessage(error) });
   }
 }
 

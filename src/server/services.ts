@@ -1,59 +1,59 @@
-// Starts DHCP, TFTP, HTTP, NFS, NTP and router advertisements on one network, each with the farm's answers.
+// Starts DHCP, TFTP, HTTP, NFS, NTP and router advertisements on one network.
 import { join } from 'node:path';
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log.ts';
 import type { Service } from '../base/service.ts';
-import type { UploadPlace } from '../base/upload.ts';
+import type { UploadDirectory } from '../base/upload.ts';
 import { proxySecret } from '../boot/http/forwarded.ts';
 import { type HttpRoutes, type HttpShared, startHttpServer } from '../boot/http/server.ts';
 import type { DhcpExchange } from '../dhcp/exchange.ts';
 import type { LeaseStore } from '../dhcp/leases/lease-store.ts';
-import type { DhcpQuestions } from '../dhcp/questions.ts';
+import type { DhcpCallbacks } from '../dhcp/callbacks.ts';
 import { startDhcpServer } from '../dhcp/server.ts';
 import { pageSocket, uploadDirectory } from '../farm/config/directory.ts';
 import type { Network } from '../farm/config/farm.ts';
-import type { Sightings } from '../farm/machines/sightings.ts';
-import { hearsDhcp, type LiveFarm } from '../farm/published/live.ts';
+import type { BootTracker } from '../farm/machines/boot-tracker.ts';
+import { listensForDhcp, type LiveFarm } from '../farm/published/live.ts';
 import { ntpServers } from '../farm/published/values.ts';
 import { startRouterAdvertiser } from '../ndp/server.ts';
 import { startNtpServer } from '../ntp/server.ts';
 import type { Page } from '../page/page-parts.ts';
 import { startTftpServer } from '../tftp/server.ts';
 import { tftpBody } from './boot-files.ts';
-import type { HandOut } from './handed-out.ts';
+import type { DeliverBootFile } from './boot-delivery.ts';
 import type { NfsProcesses } from './nfs-processes.ts';
-import { makeOwnCertificate } from './own-certificate.ts';
+import { ensureSelfSignedCertificate } from './own-certificate.ts';
 
 export const serviceNames = ['dhcp', 'tftp', 'http', 'nfs', 'ntp'] as const;
 export type ServiceName = (typeof serviceNames)[number];
 
-/** The parts that the services of all networks have in common. */
-export interface Shared {
+/** State shared by the services of all networks. */
+export interface ServiceContext {
   readonly live: LiveFarm;
-  readonly questions: DhcpQuestions;
+  readonly callbacks: DhcpCallbacks;
   readonly leases: LeaseStore;
   readonly observe: (exchange: DhcpExchange, sourcePort: number) => void;
   readonly routes: HttpRoutes;
   /** Returns true for paths whose requests are logged as details only. */
   readonly isRoutine: (path: string) => boolean;
-  readonly handOut: HandOut;
+  readonly handOut: DeliverBootFile;
   /** Returns the NFS processes of all networks. The first call starts them. */
   readonly nfs: () => Promise<NfsProcesses>;
-  readonly sightings: Sightings;
+  readonly bootTracker: BootTracker;
   readonly http: HttpShared;
   readonly log: Log;
   readonly clock: Clock;
 }
 
 /** Starts one service in one network, on the server's address and interface there only. Throws `FarmError` if a port is taken. */
-export type Starter = (network: Network, shared: Shared) => Promise<Service | undefined>;
+export type Starter = (network: Network, shared: ServiceContext) => Promise<Service | undefined>;
 
 export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
-  dhcp: async (network, { live, questions, leases, observe, log, clock }) => {
+  dhcp: async (network, { live, callbacks, leases, observe, log, clock }) => {
     const { server, link } = network;
-    if (!hearsDhcp(network, live.published.farm.networks)) return undefined;
-    return startDhcpServer({ address: server, interface: link.interface, questions, leases, observe, log, clock });
+    if (!listensForDhcp(network, live.published.farm.networks)) return undefined;
+    return startDhcpServer({ address: server, interface: link.interface, callbacks, leases, observe, log, clock });
   },
   tftp: async ({ server }, { live, handOut, log, clock }) => {
     const { tftp } = live.published.farm;
@@ -89,16 +89,16 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
     });
   },
   nfs: async ({ server }, { nfs }) => (await nfs()).serve(server),
-  // A farm that names time servers leaves the port to them: one may run on this machine, and start later.
+  // Leave the port free if NTP servers are configured: one may start on this machine later.
   ntp: async ({ server, options }, { live, clock, log }) =>
     ntpServers([options, live.published.farm.options]).length > 0 ? undefined : startNtpServer(server, clock, log),
   // Router advertisements run wherever DHCP does: iPXE asks for both at once, and waits for both.
-  ndp: async ({ link }, { sightings, log, clock }) =>
-    startRouterAdvertiser({ interface: link.interface, isLoading: (mac) => sightings.isLoading(mac), log, clock }),
+  ndp: async ({ link }, { bootTracker, log, clock }) =>
+    startRouterAdvertiser({ interface: link.interface, isLoading: (mac) => bootTracker.isLoading(mac), log, clock }),
 };
 
-/** Starts HTTP for an nginx in front of the server, on the loopback address only. There the client address that nginx passes on is believed. */
-export async function startBehindProxy(port: number, { live, routes, isRoutine, http, log, clock }: Shared): Promise<Service> {
+/** Starts HTTP on loopback behind nginx, trusting the forwarded client address. */
+export async function startBehindProxy(port: number, { live, routes, isRoutine, http, log, clock }: ServiceContext): Promise<Service> {
   return startHttpServer({
     address: '127.0.0.1' as Ipv4,
     port,
@@ -113,15 +113,15 @@ export async function startBehindProxy(port: number, { live, routes, isRoutine, 
   });
 }
 
-/** Makes the certificate for HTTPS, and serves the page on a local socket of its own: the control socket takes orders without a login. */
-export async function startLocalPage(page: Page, { live, log, clock }: Shared): Promise<Service> {
-  await makeOwnCertificate(live.published.farm, clock.now(), log);
+/** Creates the HTTPS certificate and serves the web UI on its own local socket, since the control socket is unauthenticated. */
+export async function startLocalPage(page: Page, { live, log, clock }: ServiceContext): Promise<Service> {
+  await ensureSelfSignedCertificate(live.published.farm, clock.now(), log);
   const routes: HttpRoutes = async (request) => (page.has(request.path) ? page.answer(request) : undefined);
   return startHttpServer({ socketPath: pageSocket(live.directory), routes, log, clock });
 }
 
 /** Returns the directory for uploads of the node with this address; undefined if it may not send files. */
-function uploadPlace(live: LiveFarm, client: Ipv4): Required<UploadPlace> | undefined {
+function uploadPlace(live: LiveFarm, client: Ipv4): Required<UploadDirectory> | undefined {
   const { byAddress, farm } = live.published;
   const node = byAddress.get(client);
   if (node === undefined || farm.upload === undefined) return undefined;

@@ -1,21 +1,17 @@
-// Converts between blocks, counted from 1 without end, and the 16 bits that stand for one on the wire (RFC 1350 5).
+// Converts between unbounded 1-based block indexes and 16-bit wire block numbers (RFC 1350 5).
 
 /** Number that follows 65535 on the wire. */
 export type Rollover = 0 | 1;
 
-/** Largest number that 16 bits hold. */
-export const lastNumber = 65_535;
+export const maxWireBlock = 65_535;
 
-/**
- * Returns the 16 bits that stand for a block. After 65535 comes 0, as most clients expect, so that files of 512-byte blocks may be larger than 32 MiB. A few
- * clients go on with 1.
- */
+/** Block numbers roll over, allowing files over 32 MiB with 512-byte blocks. Most clients expect 0 after 65535; a few expect 1. */
 export function wireBlock(block: number, rollover: Rollover = 0): number {
-  return rollover === 0 ? block & 0xffff : block === 0 ? 0 : ((block - 1) % lastNumber) + 1;
+  return rollover === 0 ? block & 0xffff : block === 0 ? 0 : ((block - 1) % maxWireBlock) + 1;
 }
 
-/** Returns how many blocks after `block` the number `wire` is, provided that it is not from before `block`. */
+/** Returns the distance from `block` to `wire`, assuming `wire` is not earlier. */
 export function blocksAhead(wire: number, block: number, rollover: Rollover): number {
   if (rollover === 0) return (wire - block) & 0xffff;
-  return wire === 0 ? lastNumber : (wire - wireBlock(block, 1) + lastNumber) % lastNumber;
+  return wire === 0 ? maxWireBlock : (wire - wireBlock(block, 1) + maxWireBlock) % maxWireBlock;
 }

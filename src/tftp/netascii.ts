@@ -1,14 +1,13 @@
-// Converts files to netascii and back (RFC 764 by RFC 1350 1): lines end with CR LF, a lone CR becomes CR NUL.
-// Only a few clients ask for this text mode, by habit.
+// Converts to and from netascii (RFC 764, RFC 1350 1): LF becomes CR LF, and CR becomes CR NUL. Few clients use this mode.
 import type { OpenTftpFile, TftpFile } from './tftp-files.ts';
 
 const lf = 0x0a;
 const cr = 0x0d;
 
-/** Bytes of the file that are converted at a time; each becomes one or two. */
+/** Source bytes per conversion; the output is at most twice as long. */
 const chunkBytes = 32_768;
 
-/** Returns `bytes` in netascii. Each byte is converted by itself, so a file can be converted in pieces. */
+/** Stateless, so a file can be converted in chunks. */
 export function toNetascii(bytes: Buffer): Buffer {
   const text = Buffer.allocUnsafe(bytes.length + expansion(bytes));
   let at = 0;
@@ -26,12 +25,9 @@ function expansion(bytes: Buffer): number {
   return count;
 }
 
-/**
- * Returns the same file in netascii. The file is read once, to learn its new size (which RFC 2349 wants in `tsize`) and where each chunk begins, so that a
- * lost window can be read again; only these offsets are kept.
- */
+/** Returns a netascii view of the file. Scans it once for the converted size (`tsize`, RFC 2349) and the chunk offsets, which allow rereading a lost window. */
 export async function netasciiFile(file: TftpFile): Promise<TftpFile> {
-  /** Offsets at which the chunks begin in the converted file, and the offset of its end. */
+  /** Converted offset of each chunk, followed by the total size. */
   const starts: number[] = [0];
   const source = await file.open();
   const chunk = Buffer.allocUnsafe(chunkBytes);
@@ -79,13 +75,13 @@ function chunkAt(starts: readonly number[], offset: number): number {
   return low;
 }
 
-/** Returns a function that converts a netascii text in pieces: CR LF becomes LF, CR NUL becomes CR, and bytes after any other CR stay as they are. */
-export function netasciiReader(): (piece: Buffer, isLast: boolean) => Buffer {
+/** Returns a streaming decoder: CR LF becomes LF, CR NUL becomes CR, and other bytes pass through. */
+export function netasciiReader(): (chunk: Buffer, isLast: boolean) => Buffer {
   let afterCr = false;
-  return (piece, isLast) => {
-    const octets = Buffer.allocUnsafe(piece.length + 2);
+  return (chunk, isLast) => {
+    const octets = Buffer.allocUnsafe(chunk.length + 2);
     let at = 0;
-    for (const byte of piece) {
+    for (const byte of chunk) {
       if (afterCr && byte !== lf) octets[at++] = cr;
       const isPair = afterCr && byte === 0;
       afterCr = byte === cr;

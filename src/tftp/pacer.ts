@@ -1,24 +1,24 @@
-// Shares the event loop between TFTP transfers and other services, above all DHCP: limits the packets of each turn.
+// Limits TFTP packets per event loop iteration, so that other services, especially DHCP, stay responsive.
 
-/** Packets in one turn of the event loop: about a millisecond, at 10 microseconds each. */
-const turnPackets = 100;
-/** Bytes that cost as much as one packet: IP cuts a larger packet into fragments, each with a cost of its own. */
+/** About 1 ms, at 10 microseconds per packet. */
+const packetsPerTurn = 100;
+/** Larger packets count as several, because IP fragments them. */
 const bytesPerPacket = 4096;
-/** Packets that one waiting transfer may send before the next has its share. */
-const sharePackets = 16;
+/** Round-robin quantum per transfer. */
+const packetsPerShare = 16;
 
-/** Sends one packet. Returns its bytes, or 0 when there is nothing more to send now. */
+/** Sends one packet and returns its size, or 0 if there is nothing to send. */
 export type Pump = () => number;
 
 export interface Pacer {
-  /** Calls the pump until it has no more to send: now as far as this turn allows, then in the next turns. Does nothing for a pump that waits already. */
+  /** Calls `pump` until it returns 0, across iterations if needed. Ignores a pump that is already queued. */
   run(pump: Pump): void;
 }
 
 export function pacer(): Pacer {
-  const line = new Set<Pump>();
-  let left = turnPackets;
-  let turning = false;
+  const queue = new Set<Pump>();
+  let left = packetsPerTurn;
+  let isScheduled = false;
 
   /** Sends at most `packets` packets. Returns true if the pump has more to send. */
   function share(pump: Pump, packets: number): boolean {
@@ -33,27 +33,27 @@ export function pacer(): Pacer {
   }
 
   function nextTurn(): void {
-    turning = false;
-    left = turnPackets;
+    isScheduled = false;
+    left = packetsPerTurn;
     while (left > 0) {
-      const [first] = line;
+      const [first] = queue;
       if (first === undefined) break;
-      line.delete(first);
-      if (share(first, sharePackets)) line.add(first);
+      queue.delete(first);
+      if (share(first, packetsPerShare)) queue.add(first);
     }
     if (left <= 0) endTurn();
   }
 
   function endTurn(): void {
-    if (turning) return;
-    turning = true;
+    if (isScheduled) return;
+    isScheduled = true;
     setImmediate(nextTurn);
   }
 
   return {
     run(pump) {
-      if (line.has(pump)) return;
-      if (share(pump, turnPackets)) line.add(pump);
+      if (queue.has(pump)) return;
+      if (share(pump, packetsPerTurn)) queue.add(pump);
       if (left <= 0) endTurn();
     },
   };

@@ -2,7 +2,7 @@
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 
-/** A name and its value as they were sent. Names are the same whatever the case of their letters (RFC 2347). */
+/** As sent. Names are case-insensitive (RFC 2347). */
 export interface TftpOption {
   readonly name: string;
   readonly value: string;
@@ -13,7 +13,7 @@ export interface TftpOption {
 //  ACK 4          | opcode | block |
 //  ERROR 5        | opcode | code | message | 0 |
 //  OACK 6         | opcode | name | 0 | value | 0 | ...
-/** One packet. Strings hold one byte in each character (latin1), so that whatever bytes a firmware sends are kept. */
+/** Strings are latin1, to preserve whatever bytes the firmware sends. */
 export type TftpPacket =
   | { readonly op: 'read' | 'write'; readonly file: string; readonly mode: string; readonly options: readonly TftpOption[] }
   | { readonly op: 'data'; readonly block: number; readonly bytes: Buffer }
@@ -29,11 +29,11 @@ export const errorCodes = { undefined: 0, notFound: 1, access: 2, full: 3, illeg
 /** Bytes before the content of a DATA packet. */
 export const dataHeader = 4;
 
-/** Longest request. RFC 2347 allows 512 bytes; a whole Ethernet frame is taken, and no boot file's name is longer. */
-const requestMax = 1472;
+/** RFC 2347 allows 512 bytes; we accept a full Ethernet frame, which fits any boot file name. */
+const maxRequestBytes = 1472;
 
-/** Longest error message: firmware shows it on one line of a text screen. */
-const messageMax = 78;
+/** Firmware displays an error message on one line. */
+const maxMessageLength = 78;
 
 /** Reads one datagram. Throws `WireError`: `short`, `tftp.opcode`, `tftp.string` (no final NUL), `tftp.request` (too long). */
 export function decode(datagram: Buffer): TftpPacket {
@@ -42,7 +42,7 @@ export function decode(datagram: Buffer): TftpPacket {
   switch (opcode) {
     case opcodes.read:
     case opcodes.write:
-      if (datagram.length > requestMax) throw new WireError('tftp.request', 0, `a request of ${datagram.length} bytes`);
+      if (datagram.length > maxRequestBytes) throw new WireError('tftp.request', 0, `a request of ${datagram.length} bytes`);
       return {
         op: opcode === opcodes.read ? 'read' : 'write',
         file: readString(reader),
@@ -73,7 +73,7 @@ function readString(reader: ByteReader): string {
   return text;
 }
 
-/** Reads options up to the first empty name: padding with NULs is no option. */
+/** Stops at the first empty name, which is NUL padding. */
 function readOptions(reader: ByteReader): TftpOption[] {
   const options: TftpOption[] = [];
   while (reader.left > 0) {
@@ -84,7 +84,7 @@ function readOptions(reader: ByteReader): TftpOption[] {
   return options;
 }
 
-/** Returns the bytes of a packet. The message of an error is made fit for a screen: printable ASCII, cut to one line. */
+/** Error messages are reduced to one line of printable ASCII. */
 export function encode(packet: TftpPacket): Buffer {
   const writer = new ByteWriter(packet.op === 'data' ? packet.bytes.length + 4 : 128);
   writer.u16(opcodes[packet.op]);
@@ -104,7 +104,7 @@ export function encode(packet: TftpPacket): Buffer {
       break;
     case 'error':
       writer.u16(packet.code);
-      writeString(writer, packet.message.replace(/[^\x20-\x7e]/g, '?').slice(0, messageMax));
+      writeString(writer, packet.message.replace(/[^\x20-\x7e]/g, '?').slice(0, maxMessageLength));
       break;
     case 'oack':
       writeOptions(writer, packet.options);

@@ -1,29 +1,26 @@
-// Keeps the DATA packets that a transfer needs now, and reads the next ones while these are sent.
+// Buffers a transfer's current DATA packets and reads ahead.
 
 import { dataHeader } from './packet.ts';
-import { blockCount, type Terms } from './terms.ts';
+import { blockCount, type DownloadOptions } from './negotiation.ts';
 import type { OpenTftpFile } from './tftp-files.ts';
 
-/** Bytes read at a time: enough that no transfer waits for reading, and few enough for a thousand transfers with three chunks each. */
+/** Large enough to hide read latency, small enough for a thousand transfers with three chunks each. */
 const chunkBytes = 65_536;
-/**
- * Bytes read at a time if the blocks are larger than any frame. A server agrees to such blocks only if it is told to, and reading eight at a time would slow
- * the transfer down.
- */
+/** For blocks larger than a frame (only if configured), where reading eight at a time would be slow. */
 const largeChunkBytes = 262_144;
 const largeBlock = 4096;
 
 export interface ReadAhead {
-  /** Returns the DATA packet of `block` (from 1), if it was read; its number is still to be written. The packet is valid until the next call. */
+  /** Returns the DATA packet for 1-based `block`, if buffered. The caller writes its header. Valid until the next call. */
   ready(block: number): Buffer | undefined;
-  /** Settles when `block` was read; rejects if it cannot be read. */
+  /** Resolves once `block` is buffered; rejects on a read error. */
   load(block: number): Promise<void>;
 }
 
-export function readAhead(file: OpenTftpFile, terms: Terms): ReadAhead {
-  const { size, blksize, windowsize } = terms;
-  const blocks = blockCount(terms);
-  /** Blocks in a chunk: at least a window, so that a transfer that goes back one window stays within two chunks. */
+export function readAhead(file: OpenTftpFile, params: DownloadOptions): ReadAhead {
+  const { size, blksize, windowsize } = params;
+  const blocks = blockCount(params);
+  /** At least one window, so that rewinding a window stays within two chunks. */
   const chunkBlocks = Math.max(windowsize, Math.ceil((blksize < largeBlock ? chunkBytes : largeChunkBytes) / blksize));
   const lastChunk = Math.floor((blocks - 1) / chunkBlocks);
   const chunks = new Map<number, readonly Buffer[]>();
@@ -32,15 +29,15 @@ export function readAhead(file: OpenTftpFile, terms: Terms): ReadAhead {
   async function read(index: number): Promise<void> {
     const count = Math.min(chunkBlocks, blocks - index * chunkBlocks);
     const offset = index * chunkBlocks * blksize;
-    const room = count * dataHeader;
-    const whole = Buffer.allocUnsafeSlow(room + Math.min(count * blksize, size - offset));
-    // The content is read to the end of the buffer; then each block moves forward to behind its header.
-    const content = whole.subarray(room);
+    const headerSpace = count * dataHeader;
+    const whole = Buffer.allocUnsafeSlow(headerSpace + Math.min(count * blksize, size - offset));
+    // Read into the end of the buffer, then move each block down to follow its header.
+    const content = whole.subarray(headerSpace);
     if ((await file.read(offset, content)) < content.length) throw new Error('the file became shorter while it was sent');
     const packets: Buffer[] = [];
     for (let block = 0; block < count; block += 1) {
       const at = block * (dataHeader + blksize);
-      const from = room + block * blksize;
+      const from = headerSpace + block * blksize;
       const until = Math.min(from + blksize, whole.length);
       whole.copyWithin(at + dataHeader, from, until);
       packets.push(whole.subarray(at, at + dataHeader + until - from));

@@ -1,43 +1,42 @@
-// Receives one file from a client: feeds the state machine of reception.ts and writes the blocks that it keeps.
+// Receives a file from a client: drives the upload state machine and writes the accepted blocks.
 import type { Clock } from '../base/clock.ts';
-import { FarmError, sentence, systemCode, WireError } from '../base/errors.ts';
+import { FarmError, errorMessage, systemCode, WireError } from '../base/errors.ts';
 import type { UploadFile } from '../base/upload.ts';
 import { decode, encode, errorCodes } from './packet.ts';
-import { newReception, type Reception, type ReceptionEvent, type ReceptionOutcome, receive } from './reception.ts';
-import type { UploadTerms } from './terms.ts';
-import { OneTimer } from './timer.ts';
+import { newUploadState, type UploadState, type UploadEvent, type UploadOutcome, stepUpload } from './upload-state.ts';
+import type { NegotiatedUploadOptions } from './negotiation.ts';
+import { RetransmitTimer } from './timer.ts';
 import type { TransferSocket } from './transfer-socket.ts';
 
 export interface ReceiverOptions {
-  readonly terms: UploadTerms;
+  readonly settings: NegotiatedUploadOptions;
   readonly file: UploadFile;
-  /** Converts a piece of the content to the bytes that are stored (netascii). */
-  readonly convert: (piece: Buffer, isLast: boolean) => Buffer;
+  /** Decodes a chunk for storage (netascii). */
+  readonly convert: (chunk: Buffer, isLast: boolean) => Buffer;
   readonly endpoint: TransferSocket;
   readonly clock: Clock;
 }
 
-/** Bytes that are gathered before they are written. */
-const writeBytes = 65_536;
-/** Bytes that may wait for the disk. Beyond that, blocks are taken for lost, and the client sends them again. */
-const mostWaiting = 2 ** 22;
+const writeBatchBytes = 65_536;
+/** With more than this waiting for the disk, blocks are dropped and the client retransmits. */
+const maxPendingBytes = 2 ** 22;
 
 export class Receiver {
-  /** Settles when the socket is closed, some seconds after a file that came whole. */
+  /** Resolves when the socket closes, a few seconds after a successful upload. */
   readonly ended: Promise<void>;
-  /** Settles, and never rejects, when the file is in its place or removed. */
-  readonly outcome: Promise<{ readonly outcome: ReceptionOutcome; readonly reception: Reception }>;
+  /** Resolves once the file is committed or discarded. Never rejects. */
+  readonly outcome: Promise<{ readonly outcome: UploadOutcome; readonly reception: UploadState }>;
   private readonly options: ReceiverOptions;
-  private readonly timer: OneTimer;
-  private reception: Reception;
+  private readonly timer: RetransmitTimer;
+  private reception: UploadState;
   private lastPacketAt: number | undefined;
   private buffered: Buffer[] = [];
   private bufferedBytes = 0;
   private unwrittenBytes = 0;
   private written: Promise<void> = Promise.resolve();
-  private resolveResult: (outcome: ReceptionOutcome) => void = () => {};
+  private resolveResult: (outcome: UploadOutcome) => void = () => {};
   private resolveClosing: () => void = () => {};
-  private readonly result = new Promise<ReceptionOutcome>((resolve) => {
+  private readonly result = new Promise<UploadOutcome>((resolve) => {
     this.resolveResult = resolve;
   });
   private readonly closing = new Promise<void>((resolve) => {
@@ -46,16 +45,16 @@ export class Receiver {
 
   constructor(options: ReceiverOptions) {
     this.options = options;
-    this.timer = new OneTimer(options.clock, () => this.handle({ kind: 'timer' }));
-    this.reception = newReception(options.terms, options.file.limit);
+    this.timer = new RetransmitTimer(options.clock, () => this.handle({ kind: 'timer' }));
+    this.reception = newUploadState(options.settings, options.file.limit);
     options.endpoint.listen({
       datagram: (datagram) => {
         this.lastPacketAt = options.clock.now();
-        if (this.unwrittenBytes > mostWaiting) return;
+        if (this.unwrittenBytes > maxPendingBytes) return;
         try {
           this.handle({ kind: 'packet', packet: decode(datagram) });
         } catch (error) {
-          if (!(error instanceof WireError)) throw error; // bad bytes are as good as lost ones
+          if (!(error instanceof WireError)) throw error; // treat malformed packets as lost
         }
       },
       error: (error) => {
@@ -71,12 +70,12 @@ export class Receiver {
     return this.lastPacketAt;
   }
 
-  end(event: Extract<ReceptionEvent, { kind: 'stop' | 'gone' }>): void {
+  end(event: Extract<UploadEvent, { kind: 'stop' | 'gone' }>): void {
     this.handle(event);
   }
 
-  private handle(event: ReceptionEvent): void {
-    const step = receive(this.reception, event);
+  private handle(event: UploadEvent): void {
+    const step = stepUpload(this.reception, event);
     this.reception = step.state;
     for (const effect of step.effects) {
       switch (effect.kind) {
@@ -102,7 +101,7 @@ export class Receiver {
   private store(octets: Buffer, isLast: boolean): void {
     this.buffered.push(octets);
     this.bufferedBytes += octets.length;
-    if (!isLast && this.bufferedBytes < writeBytes) return;
+    if (!isLast && this.bufferedBytes < writeBatchBytes) return;
     const bytes = Buffer.concat(this.buffered);
     this.buffered = [];
     this.bufferedBytes = 0;
@@ -120,15 +119,15 @@ export class Receiver {
     this.handle(storageError(error));
   }
 
-  private async finish(): Promise<{ outcome: ReceptionOutcome; reception: Reception }> {
+  private async finish(): Promise<{ outcome: UploadOutcome; reception: UploadState }> {
     const outcome = await this.result;
     if (outcome.kind === 'done') return { outcome, reception: this.reception };
-    await this.written.catch(() => {}); // that failure is the outcome already, or the file is removed in any case
+    await this.written.catch(() => {}); // already reported, or irrelevant since the file is discarded
     try {
       await this.options.file.discard();
       return { outcome, reception: this.reception };
     } catch (error) {
-      return { outcome: { ...outcome, reason: `${outcome.reason}; ${sentence(error)}` }, reception: this.reception };
+      return { outcome: { ...outcome, reason: `${outcome.reason}; ${errorMessage(error)}` }, reception: this.reception };
     }
   }
 
@@ -139,8 +138,8 @@ export class Receiver {
   }
 }
 
-/** Returns the error that the client is told when its file cannot be stored. */
-export function storageError(error: unknown): Extract<ReceptionEvent, { kind: 'stop' }> {
+/** Maps a storage failure to a TFTP error. */
+export function storageError(error: unknown): Extract<UploadEvent, { kind: 'stop' }> {
   const code = error instanceof FarmError ? error.code : systemCode(error);
   switch (code) {
     case 'ENOSPC':
@@ -149,9 +148,9 @@ export function storageError(error: unknown): Extract<ReceptionEvent, { kind: 's
     case 'upload.full':
       return { kind: 'stop', code: errorCodes.full, message: error instanceof FarmError ? error.message : 'The disk is full' };
     case 'upload.exists':
-      return { kind: 'stop', code: errorCodes.exists, message: sentence(error) };
+      return { kind: 'stop', code: errorCodes.exists, message: errorMessage(error) };
     case 'upload.name':
-      return { kind: 'stop', code: errorCodes.access, message: sentence(error) };
+      return { kind: 'stop', code: errorCodes.access, message: errorMessage(error) };
     default:
       return { kind: 'stop', message: 'The server cannot store this file; see its log' };
   }

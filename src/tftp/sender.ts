@@ -1,33 +1,33 @@
-// Sends one file to a client: feeds the state machine of transfer.ts and does what it says.
+// Sends a file to a client: drives the state machine in transfer.ts and performs its effects.
 import type { Clock } from '../base/clock.ts';
-import { sentence, systemCode, WireError } from '../base/errors.ts';
+import { errorMessage, systemCode, WireError } from '../base/errors.ts';
 import { wireBlock } from './block-numbers.ts';
 import type { Pacer } from './pacer.ts';
 import { decode, encode, writeDataHeader } from './packet.ts';
 import { readAhead } from './readahead.ts';
-import type { Terms } from './terms.ts';
+import type { DownloadOptions } from './negotiation.ts';
 import type { OpenTftpFile } from './tftp-files.ts';
-import { OneTimer } from './timer.ts';
-import { newTransfer, next, type Transfer, type TransferEvent, type TransferOutcome } from './transfer.ts';
+import { RetransmitTimer } from './timer.ts';
+import { newTransfer, stepTransfer, type Transfer, type TransferEvent, type TransferOutcome } from './transfer.ts';
 import type { TransferSocket } from './transfer-socket.ts';
 
 export interface SenderOptions {
-  readonly terms: Terms;
+  readonly settings: DownloadOptions;
   readonly file: OpenTftpFile;
   readonly endpoint: TransferSocket;
   readonly pacer: Pacer;
   readonly clock: Clock;
 }
 
-/** Pause between two bursts of a window, in milliseconds: the client empties its receive ring in it. */
-const burstGap = 1;
+/** Lets the client drain its receive ring between bursts. */
+const burstGapMs = 1;
 
 export class Sender {
-  /** Settles, and never rejects, when the transfer is over and the socket and the file are closed. */
+  /** Resolves once the socket and file are closed. Never rejects. */
   readonly ended: Promise<{ readonly outcome: TransferOutcome; readonly transfer: Transfer }>;
   private readonly options: SenderOptions;
   private readonly content: ReturnType<typeof readAhead>;
-  private readonly timer: OneTimer;
+  private readonly timer: RetransmitTimer;
   private transfer: Transfer;
   private lastPacketAt: number | undefined;
   /** Blocks that are still to be sent of the last `blocks` effect; none if `nextBlock > lastBlock`. */
@@ -48,39 +48,39 @@ export class Sender {
 
   constructor(options: SenderOptions) {
     this.options = options;
-    this.content = readAhead(options.file, options.terms);
-    this.timer = new OneTimer(options.clock, () => this.handle({ kind: 'timer' }));
-    this.transfer = newTransfer(options.terms);
+    this.content = readAhead(options.file, options.settings);
+    this.timer = new RetransmitTimer(options.clock, () => this.handle({ kind: 'timer' }));
+    this.transfer = newTransfer(options.settings);
     options.endpoint.listen({
       datagram: (datagram) => {
         this.lastPacketAt = options.clock.now();
         try {
           this.handle({ kind: 'packet', packet: decode(datagram) });
         } catch (error) {
-          if (!(error instanceof WireError)) throw error; // bad bytes are as good as lost ones
+          if (!(error instanceof WireError)) throw error; // treat malformed packets as lost
         }
       },
       error: (error) => {
         if (systemCode(error) === 'ECONNREFUSED') this.handle({ kind: 'gone', reason: 'the client closed its port' });
-        else this.socketError = sentence(error); // an error is like a lost packet: the timer sends again until patience ends
+        else this.socketError = errorMessage(error); // treat as packet loss and retransmit until the timeout
       },
     });
     this.ended = this.finish();
     this.handle({ kind: 'start' });
   }
 
-  /** Returns the time at which the client was heard last; undefined if it has not answered yet. */
+  /** Time of the client's last packet; undefined before its first reply. */
   heardAt(): number | undefined {
     return this.lastPacketAt;
   }
 
-  /** Ends the transfer. `stop` tells the client, `gone` does not. */
+  /** `stop` sends an ERROR packet; `gone` does not. */
   end(event: Extract<TransferEvent, { kind: 'stop' | 'gone' }>): void {
     this.handle(event);
   }
 
   private handle(event: TransferEvent): void {
-    const step = next(this.transfer, event, this.options.clock.now());
+    const step = stepTransfer(this.transfer, event, this.options.clock.now());
     this.transfer = step.state;
     for (const effect of step.effects) {
       switch (effect.kind) {
@@ -93,7 +93,7 @@ export class Sender {
           this.startBurst();
           break;
         case 'last':
-          if (this.nextBlock <= this.lastBlock) break; // these blocks were not sent yet: the disk is slow, or other transfers have their turn
+          if (this.nextBlock <= this.lastBlock) break; // still unsent, because of a slow disk or pacing
           this.nextBlock = this.lastBlock;
           this.startBurst();
           break;
@@ -130,7 +130,7 @@ export class Sender {
     writeDataHeader(packet, wireBlock(this.nextBlock, this.transfer.rollover));
     this.options.endpoint.send(packet);
     this.nextBlock += 1;
-    if (this.nextBlock > this.burstEnd && this.nextBlock <= this.lastBlock) this.burstTimer = setTimeout(() => this.startBurst(), burstGap);
+    if (this.nextBlock > this.burstEnd && this.nextBlock <= this.lastBlock) this.burstTimer = setTimeout(() => this.startBurst(), burstGapMs);
     return packet.length;
   }
 
@@ -141,7 +141,7 @@ export class Sender {
 
   private handleReadError(error: unknown): void {
     this.isLoading = false;
-    this.handle({ kind: 'stop', message: sentence(error) });
+    this.handle({ kind: 'stop', message: errorMessage(error) });
   }
 
   private async finish(): Promise<{ outcome: TransferOutcome; transfer: Transfer }> {
@@ -149,9 +149,9 @@ export class Sender {
     this.timer.stop();
     await this.options.endpoint.close();
     await this.options.file.close().catch((error: unknown) => {
-      this.socketError ??= sentence(error);
+      this.socketError ??= errorMessage(error);
     });
-    const told = outcome.kind === 'failed' && this.socketError !== undefined ? { ...outcome, reason: `${outcome.reason}; ${this.socketError}` } : outcome;
-    return { outcome: told, transfer: this.transfer };
+    const reported = outcome.kind === 'failed' && this.socketError !== undefined ? { ...outcome, reason: `${outcome.reason}; ${this.socketError}` } : outcome;
+    return { outcome: reported, transfer: this.transfer };
   }
 }

@@ -1,56 +1,51 @@
-// The TFTP server: takes requests on one port and starts a transfer for each (RFC 1350 4).
-// A transfer has a socket of its own, or all go through the one port.
+// TFTP server (RFC 1350 4). Each transfer gets its own socket, or shares the listening one in single-port mode.
 import type { RemoteInfo, Socket } from 'node:dgram';
 import { type Ipv4, ipv4FromPeer } from '../base/addresses.ts';
-import { fullBudget, spend } from '../base/budget.ts';
+import { fullBudget, spendToken } from '../base/log-budget.ts';
 import type { Clock } from '../base/clock.ts';
-import { sentence, WireError } from '../base/errors.ts';
+import { errorMessage, WireError } from '../base/errors.ts';
 import type { Fields, Level, Log } from '../base/log.ts';
 import { openUdp } from '../base/network/datagrams.ts';
 import type { Service } from '../base/service.ts';
-import type { UploadName } from '../base/upload.ts';
-import { fittingBlock } from './block-size.ts';
+import type { UploadTarget } from '../base/upload.ts';
+import { maxUnfragmentedBlock } from './block-size.ts';
 import { pacer } from './pacer.ts';
 import { decode, encode } from './packet.ts';
-import { type Ongoing, type Serving, serve, type TftpRequest } from './serving.ts';
+import { type ActiveTransfer, type TftpContext, handleTftpRequest, type TftpRequest } from './request-handler.ts';
 import type { TftpFile } from './tftp-files.ts';
 import { clientKey, openTransferSocket, shareSocket } from './transfer-socket.ts';
 
 export interface TftpLimits {
-  /** Number of transfers at once: 1024 nodes that are switched on together, at two sockets and 200 kB each, are within any server. */
+  /** Maximum concurrent transfers. At two sockets and 200 kB each, any server can handle 1024. */
   readonly transfers: number;
-  /** Number of transfers of one client. Loaders fetch one file at a time; a node that restarts leaves a few behind. */
+  /** Loaders fetch one file at a time, but a rebooting node leaves a few stale transfers. */
   readonly transfersPerClient: number;
   /** Largest window in blocks: a ROM's receive ring holds 64 at best. */
   readonly windowsize: number;
-  /** Time that transfers under way get to end when the server closes, in milliseconds. */
+  /** Grace period for active transfers at shutdown, in milliseconds. */
   readonly closing: number;
 }
 
 const defaultLimits: TftpLimits = { transfers: 1024, transfersPerClient: 16, windowsize: 64, closing: 5000 };
 
-/** Shortest pause between two `tftp.busy` events, in milliseconds. */
-const busyEvery = 1000;
+const busyLogIntervalMs = 1000;
 
-/** Bytes of the receive buffer if there is a single port, where the ACKs of all transfers wait in one queue. The system may allow less (net.core.rmem_max). */
+/** In single-port mode all ACKs share this buffer. Bytes, capped by net.core.rmem_max. */
 const sharedReceiveBuffer = 2 ** 22;
 
 export interface TftpServerOptions {
   readonly address: Ipv4;
   /** UDP port, by default 69; 0 lets the system choose. */
   readonly port?: number;
-  /** Name of the only network interface that requests are taken from. */
+  /** Interface to bind to. */
   readonly interface?: string;
-  /**
-   * Returns the file for a client's request; undefined if there is none. `path` is relative, with single slashes and without `..`. If there is no such file,
-   * the path is tried once more in small letters. An error is logged, and the client gets a general one.
-   */
+  /** Looks up a normalized relative `path`. A miss is retried in lowercase. Errors are logged, and the client gets a generic one. */
   readonly source: (path: string, client: Ipv4) => Promise<TftpFile | undefined>;
-  /** Returns the place where a client may write a file; undefined if it may not. Without this function nobody may write. */
-  readonly upload?: (path: string, client: Ipv4) => Promise<UploadName | undefined>;
-  /** True to send everything from the one port, for firewalls that know no TFTP. */
+  /** Returns the upload destination, or undefined to refuse. If absent, the server is read-only. */
+  readonly upload?: (path: string, client: Ipv4) => Promise<UploadTarget | undefined>;
+  /** Sends everything from the listening port, for firewalls without TFTP tracking. */
   readonly singlePort?: boolean;
-  /** Bytes of the largest block. By default the largest that fits into one frame of the interface with `address`. */
+  /** Maximum blksize. Defaults to what fits the interface's MTU. */
   readonly largestBlock?: number | undefined;
   readonly log: Log;
   readonly clock: Clock;
@@ -61,7 +56,7 @@ interface Session {
   readonly request: string;
   readonly client: Ipv4;
   /** The transfer; absent while the file is looked up. */
-  ongoing?: Ongoing;
+  ongoing?: ActiveTransfer;
 }
 
 /** Starts the server. Throws the errors of `openUdp`. */
@@ -90,7 +85,7 @@ class TftpServer implements Service {
   private busyLoggedAt = Number.NEGATIVE_INFINITY;
   private closing: Promise<void> | undefined;
   private isGraceOver = false;
-  private readonly serving: Serving;
+  private readonly context: TftpContext;
 
   constructor(options: TftpServerOptions, socket: Socket) {
     this.options = options;
@@ -98,21 +93,21 @@ class TftpServer implements Service {
     this.limits = { ...defaultLimits, ...options.limits };
     this.shared = options.singlePort === true ? shareSocket(socket) : undefined;
     this.logBudget = fullBudget(options.clock.now());
-    this.serving = {
+    this.context = {
       source: options.source,
       upload: options.upload,
       log: options.log,
-      logBriefly: (level, event, fields) => this.logRateLimited(level, event, fields),
+      logRateLimited: (level, event, fields) => this.logRateLimited(level, event, fields),
       clock: options.clock,
       pacer: pacer(),
-      most: () => ({ blksize: options.largestBlock ?? fittingBlock(options.address), windowsize: this.limits.windowsize }),
+      optionLimits: () => ({ blksize: options.largestBlock ?? maxUnfragmentedBlock(options.address), windowsize: this.limits.windowsize }),
       endpoint: (peer) => (this.shared === undefined ? openTransferSocket(options.address, peer) : this.shared.open(peer)),
       refuse: (peer, code, message) => {
         if (this.closing === undefined) socket.send(encode({ op: 'error', code, message }), peer.port, peer.address);
       },
     };
     socket.on('message', (datagram, peer) => this.handleDatagram(datagram, peer));
-    socket.on('error', (error) => this.logRateLimited('warn', 'tftp.socket', { reason: sentence(error) }));
+    socket.on('error', (error) => this.logRateLimited('warn', 'tftp.socket', { reason: errorMessage(error) }));
     const bound = socket.address();
     this.sockets = [`udp ${bound.address}:${bound.port}`];
   }
@@ -122,9 +117,9 @@ class TftpServer implements Service {
     return this.closing;
   }
 
-  /** Logs an event that any stranger can cause with one datagram, within a budget of lines. */
+  /** For events that any host can trigger with one datagram. */
   private logRateLimited(level: Level, event: string, fields: Fields): void {
-    const { allowed, suppressed, next } = spend(this.logBudget, this.options.clock.now());
+    const { allowed, suppressed, next } = spendToken(this.logBudget, this.options.clock.now());
     this.logBudget = next;
     if (allowed) this.options.log(level, event, suppressed === 0 ? fields : { ...fields, suppressed });
   }
@@ -150,15 +145,15 @@ class TftpServer implements Service {
     const before = this.sessions.get(key);
     if (before !== undefined) {
       if (before.ongoing === undefined) return; // the file of that request is still being looked up
-      // The timer of that transfer answers a repeated request; a second transfer would only confuse the client.
-      if (isRepeat({ request: before.request, heardAt: before.ongoing.heardAt() }, identity, this.options.clock.now())) return;
-      before.ongoing.end({ kind: 'gone', reason: 'the client began anew' });
+      // The existing transfer's timer will retransmit; a second transfer would confuse the client.
+      if (isDuplicateRequest({ request: before.request, heardAt: before.ongoing.heardAt() }, identity, this.options.clock.now())) return;
+      before.ongoing.end({ kind: 'gone', reason: 'the client started over' });
       this.sessions.delete(key);
     }
     if (this.isBusy(client)) return;
     const session: Session = { request: identity, client };
     this.sessions.set(key, session);
-    const served = serve(this.serving, { request, client, peer, at: this.options.clock.now() }, (ongoing) => {
+    const served = handleTftpRequest(this.context, { request, client, peer, at: this.options.clock.now() }, (ongoing) => {
       session.ongoing = ongoing;
       if (this.isGraceOver) ongoing.end(shutdown);
     }).finally(() => {
@@ -168,13 +163,13 @@ class TftpServer implements Service {
     this.activeTransfers.add(served);
   }
 
-  /** Returns true if a limit is reached. The client then gets no answer rather than an error: it asks again, and boots when its turn comes. */
+  /** Over a limit, requests are dropped rather than refused, so the client retries and boots later. */
   private isBusy(client: Ipv4): boolean {
     let ofClient = 0;
     for (const session of this.sessions.values()) if (session.client === client) ofClient += 1;
     if (this.sessions.size < this.limits.transfers && ofClient < this.limits.transfersPerClient) return false;
     this.droppedRequests += 1;
-    if (this.options.clock.now() - this.busyLoggedAt >= busyEvery) {
+    if (this.options.clock.now() - this.busyLoggedAt >= busyLogIntervalMs) {
       this.options.log('warn', 'tftp.busy', { client, transfers: this.sessions.size, ofClient, turnedAway: this.droppedRequests });
       this.busyLoggedAt = this.options.clock.now();
       this.droppedRequests = 0;
@@ -182,7 +177,7 @@ class TftpServer implements Service {
     return true;
   }
 
-  /** Closes the server. Transfers through a single port need its socket until they end; requests are not taken any more either way. */
+  /** Stops accepting requests. In single-port mode the socket stays open until the transfers end. */
   private async shutDown(): Promise<void> {
     const closed = () => new Promise<void>((resolve) => this.socket.close(() => resolve()));
     if (this.shared === undefined) await closed();
@@ -198,13 +193,10 @@ class TftpServer implements Service {
 
 const shutdown = { kind: 'stop', message: 'The server is shutting down' } as const;
 
-/** Time after the client's last packet in which an equal request is a repetition, in milliseconds. Later, the client has started anew. */
-const repeatWithin = 1000;
+/** After this much client silence, an identical request starts a new transfer. */
+const duplicateWindowMs = 1000;
 
-/**
- * Returns true for a request that the network or an impatient client repeats. Address and port stand for one transfer (RFC 1350 4), and a client that reboots
- * takes the same port again. Requests are compared as text.
- */
-export function isRepeat(before: { readonly request: string; readonly heardAt: number | undefined }, request: string, now: number): boolean {
-  return before.request === request && (before.heardAt === undefined || now - before.heardAt < repeatWithin);
+/** Address and port identify a transfer (RFC 1350 4), but a rebooted client reuses its port, so timing matters too. */
+export function isDuplicateRequest(before: { readonly request: string; readonly heardAt: number | undefined }, request: string, now: number): boolean {
+  return before.request === request && (before.heardAt === undefined || now - before.heardAt < duplicateWindowMs);
 }

@@ -1,11 +1,11 @@
 // The files that TFTP transfers read: bytes in memory, or a file on the disk below one directory.
 import { opendir } from 'node:fs/promises';
-import { openBelow } from '../base/below.ts';
+import { openBelow } from '../base/open-below.ts';
 import { systemCode } from '../base/errors.ts';
 
 /** A file open for one transfer. */
 export interface OpenTftpFile {
-  /** Reads bytes from `offset` on into `target` and returns their number, which is less than `target.length` only at the end of the file. */
+  /** Returns the bytes read. Short reads occur only at end of file. */
   read(offset: number, target: Buffer): Promise<number>;
   close(): Promise<void>;
 }
@@ -16,7 +16,7 @@ export interface TftpFile {
   open(): Promise<OpenTftpFile>;
 }
 
-/** Returns a file with these bytes, which were rendered for one client. They must not change while the client reads them. */
+/** Wraps a buffer, which must not change during the transfer. */
 export function tftpBytes(bytes: Buffer): TftpFile {
   return {
     size: bytes.length,
@@ -27,17 +27,14 @@ export function tftpBytes(bytes: Buffer): TftpFile {
   };
 }
 
-/** Number of directory entries that are compared with a name whose case differs. */
-const mostEntries = 10_000;
+/** Limit per directory for case-insensitive lookup. */
+const maxScannedEntries = 10_000;
 
-/**
- * Returns the regular file `path` below `directory`, or undefined if there is none. If no name is exactly the same, one may differ in the case of its
- * letters: Windows loaders ask for `BOOT\BCD` and find `Boot/bcd`. Throws the `FarmError`s of `openBelow`.
- */
+/** Returns the regular file `path` below `directory`, if any. Falls back to a case-insensitive match, which Windows loaders need (BOOT/BCD for Boot/bcd). Throws like `openBelow`. */
 export async function tftpFileBelow(directory: string, path: string): Promise<TftpFile | undefined> {
   const exact = await fileBelow(directory, path);
   if (exact !== undefined) return exact;
-  const other = await otherCase(directory, path);
+  const other = await findPathIgnoringCase(directory, path);
   return other === undefined ? undefined : fileBelow(directory, other);
 }
 
@@ -59,39 +56,36 @@ async function fileBelow(directory: string, path: string): Promise<TftpFile | un
   };
 }
 
-/**
- * Returns the path whose names differ from `path` only in case; undefined if a part is not there, or if two names fit. The path still has to pass
- * `openBelow`.
- */
-async function otherCase(directory: string, path: string): Promise<string | undefined> {
+/** Returns undefined if a component is missing or ambiguous. The result must still pass `openBelow`. */
+async function findPathIgnoringCase(directory: string, path: string): Promise<string | undefined> {
   const parts = path.split('/').filter((part) => part !== '' && part !== '.');
   if (parts.includes('..')) return undefined;
   let found = '';
   for (const part of parts) {
-    const name = await nameLike(`${directory}/${found}`, part);
+    const name = await findNameIgnoringCase(`${directory}/${found}`, part);
     if (name === undefined) return undefined;
     found += found === '' ? name : `/${name}`;
   }
   return found === path ? undefined : found;
 }
 
-async function nameLike(directory: string, wanted: string): Promise<string | undefined> {
+async function findNameIgnoringCase(directory: string, wanted: string): Promise<string | undefined> {
   const folded = wanted.toLowerCase();
-  let fitting: string | undefined;
+  let match: string | undefined;
   try {
     let entries = 0;
     for await (const { name } of await opendir(directory)) {
       entries += 1;
       if (name === wanted) return name;
-      if (entries > mostEntries) return undefined;
+      if (entries > maxScannedEntries) return undefined;
       if (name.toLowerCase() !== folded) continue;
-      if (fitting !== undefined) return undefined;
-      fitting = name;
+      if (match !== undefined) return undefined;
+      match = name;
     }
   } catch (error) {
     const code = systemCode(error);
     if (code === 'ENOENT' || code === 'ENOTDIR' || code === 'EACCES' || code === 'ENAMETOOLONG' || code === 'ELOOP') return undefined;
     throw error;
   }
-  return fitting;
+  return match;
 }

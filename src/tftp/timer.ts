@@ -1,8 +1,8 @@
-// The one timer of a TFTP transfer. Every ACK sets it anew, so setting it must cost next to nothing.
+// A transfer's retransmission timer. Every ACK restarts it, so restarting must be cheap.
 import type { Clock } from '../base/clock.ts';
 
 /** A timer that lets Node's own timer run on and checks, when that fires, if a later time was set: this spares two list operations a packet. */
-export class OneTimer {
+export class RetransmitTimer {
   private readonly clock: Clock;
   private readonly onTimeout: () => void;
   private timer: NodeJS.Timeout | undefined;
@@ -17,13 +17,13 @@ export class OneTimer {
     this.onTimeout = onTimeout;
   }
 
-  /** Sets the timer to run out after so many milliseconds, in place of the time set before. */
-  start(after: number): void {
+  /** Replaces any earlier deadline. */
+  start(delayMs: number): void {
     const now = this.clock.now();
     clearImmediate(this.overdue);
-    this.deadline = now + after;
-    this.lastDelayMs = after;
-    if (this.timer === undefined || this.firesAt > this.deadline) this.schedule(after, now);
+    this.deadline = now + delayMs;
+    this.lastDelayMs = delayMs;
+    if (this.timer === undefined || this.firesAt > this.deadline) this.schedule(delayMs, now);
   }
 
   stop(): void {
@@ -32,10 +32,10 @@ export class OneTimer {
     this.timer = undefined;
   }
 
-  private schedule(after: number, now: number): void {
+  private schedule(delayMs: number, now: number): void {
     clearTimeout(this.timer);
-    this.firesAt = now + after;
-    this.timer = setTimeout(() => this.handleExpiry(), after);
+    this.firesAt = now + delayMs;
+    this.timer = setTimeout(() => this.handleExpiry(), delayMs);
   }
 
   private handleExpiry(): void {
@@ -43,7 +43,7 @@ export class OneTimer {
     const now = this.clock.now();
     const left = Math.min(this.deadline - now, this.lastDelayMs); // the clock may have stepped
     if (left > 0) this.schedule(left, now);
-    // Node runs timers before it reads datagrams: after a hiccup of this process, ACKs that have already arrived are read first.
+    // Node runs timers before I/O. Defer, so that ACKs received during a stall are read first.
     else this.overdue = setImmediate(this.onTimeout);
   }
 }

@@ -1,4 +1,4 @@
-// The socket of a TFTP transfer: one of its own (RFC 1350 4), or a share of the one that firewalls let through.
+// A TFTP transfer's socket: dedicated (RFC 1350 4), or shared in single-port mode.
 import type { Socket } from 'node:dgram';
 import type { Ipv4 } from '../base/addresses.ts';
 import { openUdp } from '../base/network/datagrams.ts';
@@ -6,12 +6,12 @@ import { openUdp } from '../base/network/datagrams.ts';
 export interface Listener {
   /** Called with each datagram of this client. */
   datagram(datagram: Buffer): void;
-  /** Called with errors of the system, e.g. that the client's port is closed (ECONNREFUSED). A shared socket reports none. */
+  /** Called with socket errors such as ECONNREFUSED. A shared socket reports none. */
   error(error: Error): void;
 }
 
 export interface TransferSocket {
-  /** Sends a datagram. There is no result: a datagram that the system does not take is like a lost one. */
+  /** A failed send counts as packet loss. */
   send(datagram: Buffer): void;
   /** Sets the only listener, which is called until the socket is closed. */
   listen(listener: Listener): void;
@@ -23,16 +23,13 @@ export interface TftpClient {
   readonly port: number;
 }
 
-/**
- * Opens a socket that is connected to the client: the kernel drops datagrams of others, and reports when the client's port is closed. The socket is not tied
- * to an interface, because datagrams take the route to the client. Throws the errors of `openUdp`.
- */
+/** Opens a connected socket, so the kernel filters other senders and reports a closed client port. It follows the routing table rather than binding to an interface. Throws like `openUdp`. */
 export async function openTransferSocket(address: Ipv4, peer: TftpClient): Promise<TransferSocket> {
   const socket = await openUdp({ address, port: 0 });
   try {
     await new Promise<void>((resolve, reject) => {
       socket.once('error', reject);
-      // A listener here gets the error, and node:dgram then emits none: there may be no route to an address that a datagram came from.
+      // connect can fail (no route to the sender); node:dgram then passes the error here instead of emitting it.
       socket.connect(peer.port, peer.address, (error?: Error) => {
         socket.off('error', reject);
         if (error === undefined) resolve();
@@ -53,7 +50,7 @@ export async function openTransferSocket(address: Ipv4, peer: TftpClient): Promi
   };
 }
 
-/** Transfers that share one socket, told apart by the client's address and port. */
+/** Demultiplexes transfers by client address and port. */
 export interface SharedSocket {
   open(peer: TftpClient): TransferSocket;
   /** Hands a datagram to its transfer; returns false if there is none. */
@@ -73,7 +70,7 @@ export function shareSocket(socket: Socket): SharedSocket {
           listeners.set(key, listener);
         },
         close: async () => {
-          // A client that began anew may have put its new transfer in this place already.
+          // A restarted client may already have a new transfer under this key.
           if (listeners.get(key) === own) listeners.delete(key);
         },
       };

@@ -1,24 +1,20 @@
-// The base of a node's root: the image with the rendered overlays over it. It never changes, and all nodes share it.
-// Names and attributes are in memory; contents are in the files of the image, or rendered from templates.
+// The lower layer of a node's root: the image plus rendered overlays, immutable and shared by all nodes. Metadata is in memory; file data is in the image's files or rendered from templates.
 import { TagIndex } from './tags/tag-index.ts';
 import type { TagClient } from './tags/tags.ts';
 import type { Attributes, DirectoryEntry, Name, ObjectId } from './tree.ts';
 
-/**
- * The place of a file's bytes: in memory, or in a file of the server. `stamp` changes when the file at this path is replaced; it is absent for files of an
- * image, which are never replaced.
- */
+/** File data, in memory or on disk. `stamp` changes when the file is replaced; image files are immutable and have none. */
 export type Content = { readonly kind: 'bytes'; readonly bytes: Buffer } | { readonly kind: 'file'; readonly path: Buffer; readonly stamp?: string };
 
 export interface BaseObject extends Attributes {
-  /** The directory that contains the object's first name. The root is its own parent. */
+  /** Directory of the first hard link. The root is its own parent. */
   readonly parent: ObjectId;
-  /** The object's first name as it is stored, with its tag: `hostname$$HOST=n1$$`. */
+  /** Stored name of the first hard link, with its tag: `hostname$$HOST=n1$$`. */
   readonly name: Name;
   readonly target: string | undefined;
   readonly content: Content | undefined;
   readonly directory: BaseDirectory | undefined;
-  /** Path of the template or file of the overlay that the object was made from; undefined for objects of the image. */
+  /** Overlay source path; undefined for image objects. */
   readonly origin?: string | undefined;
 }
 
@@ -40,20 +36,20 @@ export const firstImageId: ObjectId = 16;
 export const firstOverlayId: ObjectId = 0x4000_0000;
 /** First id of the objects that nodes create. */
 export const firstPrivateId: ObjectId = 0x8000_0000;
-/** Last number for the objects, contents and cookies of a private tree. */
+/** Highest object id, content id and cookie of a private tree. */
 export const lastPrivateNumber = 0xffff_ffff;
 
 /** The names in one directory of the base, with all tagged versions of each. */
 export class BaseDirectory {
   private readonly index = new TagIndex<DirectoryEntry>();
-  /** The entries in the order of their cookies, after the first listing. */
+  /** Entries in cookie order, cached on first listing. */
   private ordered: readonly DirectoryEntry[] | undefined;
 
   constructor(entries: readonly DirectoryEntry[]) {
     for (const entry of [...entries].sort((a, b) => a.cookie - b.cookie)) this.index.add(entry.name, entry);
   }
 
-  /** The entries by stored name, tags included, in ascending order of their cookies. */
+  /** Entries by stored (tagged) name, in cookie order. */
   get raw(): ReadonlyMap<Name, DirectoryEntry> {
     return this.index.raw;
   }
@@ -74,7 +70,7 @@ export class BaseDirectory {
     for (let index = firstAfter(this.ordered, cookie); index < this.ordered.length; index++) {
       const entry = this.ordered[index];
       if (entry === undefined) return;
-      // The name is listed at the position of the client's version, with the cookie of that version.
+      // Each name is listed with the cookie of the client's version.
       const plain = this.index.shownName(entry.name, client);
       if (plain !== undefined) yield plain === entry.name ? entry : { ...entry, name: plain };
     }

@@ -1,13 +1,10 @@
-// Journals whose entries are checked when they are read, because an editor or a faulty disk may have changed them.
+// Journals that validate entries on read, to catch manual edits and disk corruption.
 
 import { FarmError, WireError } from '../base/errors.ts';
-import { Journal, readJournal } from '../base/journal.ts';
+import { Journal, readJournal } from '../base/journal/journal.ts';
 import type { Steps } from '../base/steps.ts';
 
-/**
- * Opens a journal as `Journal.open` does. `read` checks each entry and throws `WireError` for a damaged one, which becomes `FarmError` `journal.damaged`. The
- * error is thrown, or given to `damaged`, and the line left out.
- */
+/** Like `Journal.open`, but a `WireError` from `read` becomes `FarmError` `journal.damaged`. If `damaged` is given, it receives the error and the line is skipped. */
 export function openCheckedJournal<Entry>(
   path: string,
   read: (value: unknown) => Entry,
@@ -18,7 +15,7 @@ export function openCheckedJournal<Entry>(
   return Journal.open<unknown>(path, (value) => replay(check(value)), damaged);
 }
 
-/** Does the work of `openCheckedJournal` in steps. */
+/** Incremental version of `openCheckedJournal`. */
 export function openingCheckedJournal<Entry>(path: string, read: (value: unknown) => Entry, replay: (entry: Entry) => void): Steps<Journal<Entry>> {
   const check = checker(path, read);
   return Journal.opening<unknown>(path, (value) => replay(check(value)));
@@ -38,8 +35,8 @@ function checker<Entry>(path: string, read: (value: unknown) => Entry): (value: 
       return read(value);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      const remedy = 'the disk or an editor damaged it; restore the file, or delete the line to lose that change only';
-      throw new FarmError('journal.damaged', `${path} line ${line} is not an entry of this journal: ${error.message}`, remedy, error);
+      const hint = 'the disk or an editor damaged it; restore the file, or delete the line to lose that change only';
+      throw new FarmError('journal.damaged', `${path} line ${line} is not an entry of this journal: ${error.message}`, hint, error);
     }
   };
 }

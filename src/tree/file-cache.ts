@@ -1,21 +1,20 @@
-// Keeps small files of images in memory, so that a READ of them needs no system call and no copy.
-// All nodes read the same files, which never change.
+// Caches small image files, which are immutable and shared by all nodes, so that READ needs no system call or copy.
 import { closeSync, openSync } from 'node:fs';
 import { readFully } from './open-files.ts';
 
-/** Largest file that is kept, in bytes. Nine in ten of the 400 files of a boot are smaller and read whole; of larger files, parts are read. */
-const largestFile = 256 * 1024;
-/** Most memory for all files together, in bytes: enough for the small files that several images need to boot. */
-const cacheBytes = 24 * 1024 * 1024;
-/** Zeros after each file, with which XDR fills data up to a multiple of four bytes. */
-const fillBytes = 3;
+/** 90% of the 400 files of a boot are smaller and read in full. Larger files are read only in part. */
+const maxFileBytes = 256 * 1024;
+/** Enough for the small boot files of several images. */
+const maxCacheBytes = 24 * 1024 * 1024;
+/** Trailing zeros that serve as XDR padding. */
+const paddingBytes = 3;
 
-/** Files by key. If there is no room, the file that was read least recently is dropped. */
+/** An LRU cache. */
 export class FileCache {
   private readonly files = new Map<string, Buffer>();
   private bytes = 0;
 
-  /** Returns the whole file, followed by three zeros; undefined if it is too large. Throws the errors of open(2) and read(2), and if the size is not `size`. */
+  /** Returns the file followed by three zeros; undefined if too large. Throws on an I/O error or a short file. */
   get(key: string, path: Buffer, size: number): Buffer | undefined {
     const known = this.files.get(key);
     if (known !== undefined) {
@@ -23,8 +22,8 @@ export class FileCache {
       this.files.set(key, known);
       return known;
     }
-    if (size > largestFile) return undefined;
-    const file = Buffer.alloc(size + fillBytes);
+    if (size > maxFileBytes) return undefined;
+    const file = Buffer.alloc(size + paddingBytes);
     const fd = openSync(path, 'r');
     try {
       const got = readFully(fd, file.subarray(0, size), 0);
@@ -35,7 +34,7 @@ export class FileCache {
     this.files.set(key, file);
     this.bytes += file.length;
     for (const [oldest, { length }] of this.files) {
-      if (this.bytes <= cacheBytes) break;
+      if (this.bytes <= maxCacheBytes) break;
       this.files.delete(oldest);
       this.bytes -= length;
     }

@@ -1,39 +1,39 @@
-// Lays the rendered overlays over an image. The result is a `Base` that shares all other objects with the image.
+// Merges rendered overlays into an image. The resulting `Base` shares unchanged objects with the image.
 import { createHash, type Hash } from 'node:crypto';
-import { atOnce, type Steps } from '../base/steps.ts';
+import { runToCompletion, type Steps } from '../base/steps.ts';
 import { type Base, BaseDirectory, type BaseObject, type Content, firstOverlayId, firstPrivateId } from './base.ts';
 import type { DirectoryEntry, Name, ObjectId, Timestamp } from './tree.ts';
 
 /** A rendered file of an overlay. Missing directories above it are created. */
 export interface OverlayFile {
-  /** Path from the root, one character a byte. The last component may have a tag: `etc/hostname$$HOST=n1$$`. */
+  /** Path from the root, as a byte string. The last component may be tagged: `etc/hostname$$HOST=n1$$`. */
   readonly path: string;
   readonly mode: number;
   readonly uid: number;
   readonly gid: number;
-  /** Names in place of `uid` and `gid`. Each image has its own numbers for them, which have to be found before the file is laid over it. */
+  /** Names that override `uid` and `gid`. Must be resolved per image before merging. */
   readonly ownerNames?: { readonly user?: string; readonly group?: string };
   readonly body: Content | { readonly kind: 'symlink'; readonly target: string };
   /** Size of the content, in bytes. */
   readonly size: number;
-  /** Path of the template or file that this file was made from, which `farm explain` shows. */
+  /** Source path, shown by `farm explain`. */
   readonly origin?: string | undefined;
 }
 
-/** Most symlinks in one path, as in the kernel (path_resolution(7)). */
+/** The kernel's MAXSYMLINKS (path_resolution(7)). */
 const symlinkLimit = 40;
 
-/** An image with its overlays, and the files that have no place in it. */
+/** A merged image, with the files that could not be placed. */
 export interface Grafted extends Base {
   readonly misplaced: readonly { readonly file: OverlayFile; readonly why: string }[];
 }
 
-/** Lays `files` over `image`. A file without a tag replaces the image's file of that name; a tagged file is a further version of it. */
+/** An untagged file replaces the image's file of that name; a tagged one adds a version. */
 export function graft(image: Base, files: readonly OverlayFile[]): Grafted {
-  return atOnce(grafting(image, files));
+  return runToCompletion(grafting(image, files));
 }
 
-/** Does the work of `graft` in steps. */
+/** Incremental version of `graft`. */
 export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Grafted> {
   const changed = new Map<ObjectId, BaseObject>();
   const children = new Map<ObjectId, Map<Name, DirectoryEntry>>();
@@ -54,11 +54,11 @@ export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Gra
     }
     return names;
   };
-  const add = (parent: ObjectId, made: BaseObject): void => {
-    changed.set(made.id, made);
-    open(parent).set(made.name, { name: made.name, id: made.id, cookie: made.id });
+  const add = (parent: ObjectId, created: BaseObject): void => {
+    changed.set(created.id, created);
+    open(parent).set(created.name, { name: created.name, id: created.id, cookie: created.id });
   };
-  /** Finds or creates the directory at `path`, or returns the reason why there can be none. Symlinks are followed: `lib/x` lands in `usr/lib`. */
+  /** Finds or creates a directory, or returns an error message. Follows symlinks, so `lib/x` goes into `usr/lib`. */
   const directoryAt = (path: string, depth: number): ObjectId | string => {
     if (path === '') return image.root;
     if (depth > symlinkLimit) return `/${path} leads through too many symlinks`;
@@ -67,10 +67,10 @@ export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Gra
     if (typeof parent === 'string') return parent;
     const name = path.slice(slash + 1);
     const entry = (children.get(parent) ?? object(parent)?.directory?.raw)?.get(name);
-    const there = entry === undefined ? undefined : object(entry.id);
-    if (there?.kind === 'directory') return there.id;
-    if (there?.kind === 'symlink') return directoryAt(joined(view, there), depth + 1);
-    if (there !== undefined) return `/${path} is no directory`;
+    const existing = entry === undefined ? undefined : object(entry.id);
+    if (existing?.kind === 'directory') return existing.id;
+    if (existing?.kind === 'symlink') return directoryAt(resolveSymlinkTarget(view, existing), depth + 1);
+    if (existing !== undefined) return `/${path} is not a directory`;
     const id = newId(path);
     const time = image.object(image.root)?.mtime ?? { seconds: 0, nanoseconds: 0 };
     const common = { mode: 0o755, links: 2, uid: 0, gid: 0, size: 4096, device: undefined, atime: time, mtime: time, ctime: time };
@@ -88,7 +88,7 @@ export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Gra
       misplaced.push({ file, why: parent });
       continue;
     }
-    add(parent, leaf(file, newId(file.path), parent, file.path.slice(slash + 1), image));
+    add(parent, objectFromOverlayFile(file, newId(file.path), parent, file.path.slice(slash + 1), image));
     bytes += file.size;
   }
   let { byUser } = image;
@@ -98,17 +98,17 @@ export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Gra
     if (directory === undefined) continue;
     const entries = [...names.values()];
     const links = 2 + entries.filter((entry) => object(entry.id)?.kind === 'directory').length;
-    const made = new BaseDirectory(entries);
-    byUser ||= made.tags.byUser;
+    const created = new BaseDirectory(entries);
+    byUser ||= created.tags.byUser;
     const time = directoryTime(directory.mtime, entries);
-    changed.set(id, { ...directory, links, mtime: time, ctime: time, directory: made });
+    changed.set(id, { ...directory, links, mtime: time, ctime: time, directory: created });
   }
   const objectCount = image.objectCount + changed.size;
   return { version: image.version, root: image.root, object, objectCount, totalBytes: image.totalBytes + bytes, byUser, misplaced };
 }
 
-/** Returns the path from the root to which a symlink leads. */
-function joined(base: Base, link: BaseObject): string {
+/** Returns the target as a path from the root. */
+function resolveSymlinkTarget(base: Base, link: BaseObject): string {
   const target = link.target ?? '';
   const from: string[] = [];
   if (!target.startsWith('/')) {
@@ -121,7 +121,7 @@ function joined(base: Base, link: BaseObject): string {
   return from.join('/');
 }
 
-function leaf(file: OverlayFile, id: ObjectId, parent: ObjectId, name: Name, image: Base): BaseObject {
+function objectFromOverlayFile(file: OverlayFile, id: ObjectId, parent: ObjectId, name: Name, image: Base): BaseObject {
   const { body } = file;
   const time = contentTime(image.object(image.root)?.mtime.seconds ?? 0, body);
   return {
@@ -145,10 +145,7 @@ function leaf(file: OverlayFile, id: ObjectId, parent: ObjectId, name: Name, ima
   };
 }
 
-/**
- * Returns the time of a rendered file. Its nanoseconds are a hash of the content, so the time changes exactly when the content does. By that, NFS clients
- * notice that their cached pages are old (RFC 1813 4.11).
- */
+/** The nanoseconds are a content hash, so NFS clients invalidate their caches exactly when the content changes (RFC 1813 4.11). */
 function contentTime(seconds: number, body: OverlayFile['body']): Timestamp {
   const hash = createHash('sha256');
   if (body.kind === 'bytes') hash.update(body.bytes);
@@ -157,7 +154,7 @@ function contentTime(seconds: number, body: OverlayFile['body']): Timestamp {
   return hashedTime(seconds, hash);
 }
 
-/** Returns the time of a directory. Its nanoseconds are a hash of the entries, so the time changes exactly when the entries do. */
+/** The nanoseconds are a hash of the entries, so the time changes exactly when they do. */
 function directoryTime(time: Timestamp, entries: readonly DirectoryEntry[]): Timestamp {
   return hashedTime(time.seconds, createHash('sha256').update(entries.map(({ id, name }) => `${id}\0${name}\0`).join('')));
 }

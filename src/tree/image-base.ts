@@ -5,7 +5,7 @@ import type { Device, DirectoryEntry, Kind, ObjectId, Timestamp } from './tree.t
 
 /** A line of the manifest: one path of the image. Directories come before their contents. */
 export interface ImageEntry {
-  /** Path from the root, `usr/bin/env`, one character a byte; `.` is the root. */
+  /** Path from the root as a byte string, such as `usr/bin/env`; `.` is the root. */
   readonly path: string;
   readonly kind: Kind;
   readonly mode: number;
@@ -15,7 +15,7 @@ export interface ImageEntry {
   readonly mtime: Timestamp;
   readonly target: string | undefined;
   readonly device: Device | undefined;
-  /** Inode number; paths with the same number are names of one object. */
+  /** Paths with the same inode number are hard links. */
   readonly inode: number | undefined;
 }
 
@@ -37,18 +37,18 @@ export function imageBase(version: string, rootDirectory: string, entries: Itera
   let cookie = firstImageId;
   let totalBytes = 0;
   for (const entry of entries) {
-    const { holder, name } = place(version, directories, entry);
-    const twin = entry.inode === undefined ? undefined : byInode.get(entry.inode);
-    const draft = twin ?? { entry, id: cookie, parent: holder?.id ?? cookie, name, links: 0, children: [] };
+    const { holder, name } = parentAndName(version, directories, entry);
+    const hardLinkTarget = entry.inode === undefined ? undefined : byInode.get(entry.inode);
+    const draft = hardLinkTarget ?? { entry, id: cookie, parent: holder?.id ?? cookie, name, links: 0, children: [] };
     draft.links += 1;
     holder?.children.push({ name, id: draft.id, cookie });
     cookie += 1;
-    if (twin !== undefined) continue;
+    if (hardLinkTarget !== undefined) continue;
     drafts.push(draft);
     totalBytes += entry.size;
     if (entry.inode !== undefined) byInode.set(entry.inode, draft);
     if (entry.kind === 'directory') {
-      draft.links += 1; // the directory's own `.`; the `..` of each subdirectory counts for the directory above
+      draft.links += 1; // for `.`; its `..` counts towards the parent
       if (holder !== undefined) holder.links += 1;
       directories.set(entry.path, draft);
     }
@@ -61,11 +61,11 @@ export function imageBase(version: string, rootDirectory: string, entries: Itera
   return { version, root: root.id, object: (id) => table.get(id), objectCount: table.size, totalBytes, byUser };
 }
 
-/** Returns the directory that contains an entry, and the name there. The root is in no directory. */
-function place(version: string, directories: ReadonlyMap<string, Draft>, entry: ImageEntry): { holder: Draft | undefined; name: string } {
+/** `holder` is undefined for the root. */
+function parentAndName(version: string, directories: ReadonlyMap<string, Draft>, entry: ImageEntry): { holder: Draft | undefined; name: string } {
   const slash = entry.path.lastIndexOf('/');
   const holder = entry.path === '.' ? undefined : directories.get(slash < 0 ? '.' : entry.path.slice(0, slash));
-  if (entry.path !== '.' && holder === undefined) throw new Error(`${version}: ${entry.path} stands before its directory`);
+  if (entry.path !== '.' && holder === undefined) throw new Error(`${version}: ${entry.path} is listed before its directory`);
   return { holder, name: entry.path.slice(slash + 1) };
 }
 

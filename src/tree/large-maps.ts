@@ -1,23 +1,23 @@
-// Maps for millions of keys, made of small parts: a Map copies all its entries at once when it grows, and no node is served meanwhile.
+// Sharded maps for millions of keys. A single Map rehashes all at once when it grows, blocking the event loop.
 
-/** Consecutive numbers that share one array. A number without neighbours takes 8 bytes for each of them. */
-const partNumbers = 64;
+/** Consecutive keys that share one array, at 8 bytes per slot whether used or not. */
+const keysPerPart = 64;
 
 interface Part<Value> {
   readonly values: (Value | undefined)[];
   size: number;
 }
 
-/** A map whose keys are whole numbers from 0 on, most of them consecutive. It may be changed while it is iterated. */
+/** For mostly consecutive non-negative integer keys. Safe to modify during iteration. */
 export class NumberMap<Value> {
   size = 0;
   private readonly parts = new Map<number, Part<Value>>();
-  /** The part that was looked up last, and its number: the next key is usually in the same. */
+  /** Caches the last part, where the next key usually is. */
   private last: Part<Value> | undefined;
   private lastNumber = -1;
 
   get(key: number): Value | undefined {
-    return this.part(key)?.values[placeOf(key)];
+    return this.part(key)?.values[slotOf(key)];
   }
 
   has(key: number): boolean {
@@ -25,22 +25,22 @@ export class NumberMap<Value> {
   }
 
   set(key: number, value: Value): void {
-    const part = this.part(key) ?? { values: new Array(partNumbers).fill(undefined), size: 0 };
+    const part = this.part(key) ?? { values: new Array(keysPerPart).fill(undefined), size: 0 };
     if (part.size === 0) {
       this.parts.set(partOf(key), part);
       this.last = part;
     }
-    if (part.values[placeOf(key)] === undefined) {
+    if (part.values[slotOf(key)] === undefined) {
       part.size += 1;
       this.size += 1;
     }
-    part.values[placeOf(key)] = value;
+    part.values[slotOf(key)] = value;
   }
 
   delete(key: number): void {
     const part = this.part(key);
-    if (part?.values[placeOf(key)] === undefined) return;
-    part.values[placeOf(key)] = undefined;
+    if (part?.values[slotOf(key)] === undefined) return;
+    part.values[slotOf(key)] = undefined;
     part.size -= 1;
     this.size -= 1;
     if (part.size === 0) this.parts.delete(partOf(key));
@@ -56,9 +56,9 @@ export class NumberMap<Value> {
   /** Yields the result of `pick` for each entry. */
   private *map<Picked>(pick: (value: Value, key: number) => Picked): Generator<Picked> {
     for (const [number, { values }] of this.parts) {
-      for (let place = 0; place < partNumbers; place++) {
-        const value = values[place];
-        if (value !== undefined) yield pick(value, number * partNumbers + place);
+      for (let slot = 0; slot < keysPerPart; slot++) {
+        const value = values[slot];
+        if (value !== undefined) yield pick(value, number * keysPerPart + slot);
       }
     }
   }
@@ -77,19 +77,19 @@ export class NumberMap<Value> {
 }
 
 function partOf(key: number): number {
-  return Math.floor(key / partNumbers);
+  return Math.floor(key / keysPerPart);
 }
 
-function placeOf(key: number): number {
-  return key & (partNumbers - 1);
+function slotOf(key: number): number {
+  return key & (keysPerPart - 1);
 }
 
-/** Keys that a `TextMap` keeps in one Map. Most have no more, and need no hash. */
-const unsplitMax = 4096;
-/** Bits of the hash that choose the Map for a key when there are more. */
+/** Most maps stay below this and need no hashing. */
+const maxUnshardedKeys = 4096;
+/** Hash bits that select a shard. */
 const hashBits = 8;
 
-/** A map whose keys are texts. */
+/** For string keys. */
 export class TextMap<Value> {
   private readonly whole = new Map<string, Value>();
   private parts: readonly Map<string, Value>[] | undefined;
@@ -100,9 +100,9 @@ export class TextMap<Value> {
 
   set(key: string, value: Value): void {
     this.mapOf(key).set(key, value);
-    if (this.whole.size <= unsplitMax) return;
+    if (this.whole.size <= maxUnshardedKeys) return;
     this.parts = Array.from({ length: 2 ** hashBits }, () => new Map());
-    for (const [known, its] of this.whole) this.mapOf(known).set(known, its);
+    for (const [known, knownValue] of this.whole) this.mapOf(known).set(known, knownValue);
     this.whole.clear();
   }
 

@@ -1,5 +1,4 @@
-// A tree of files as in proc(5): reading computes their text, and writing calls a function.
-// /hpc and /mfs are such trees.
+// A synthetic file system like proc(5), used for /hpc and /mfs: reads generate text, and writes call a function.
 import { createHash } from 'node:crypto';
 import type { Clock } from '../base/clock.ts';
 import { fromMilliseconds, isLater, nextTime } from './timestamp.ts';
@@ -11,7 +10,7 @@ export interface LiveFile {
   /** The user besides root who may write the file. Default: no other. */
   readonly owner?: number;
   readonly read: () => string;
-  /** Takes all text that was written since the file was opened. Throws a `TreeError`, which becomes the writer's errno. */
+  /** Receives all text written since open. A thrown `TreeError` becomes the writer's errno. */
   readonly write?: (text: string) => void;
 }
 
@@ -29,40 +28,36 @@ interface LiveLink {
 
 export type LiveObject = LiveFile | LiveDirectory | LiveLink;
 
-/**
- * Time for which a computed text is shown again, in milliseconds. A client asks for the size, then for the bytes, perhaps in pieces, and all must belong to
- * one text; on a busy machine half a second can pass between two calls. Each read prolongs the time, up to `lifetimeMax`.
- */
-const lifetime = 500;
-/** Longest time for which a text is shown, in milliseconds: the values of a cluster change every second. */
-const lifetimeMax = 1000;
+/** Generated text is reused so that a client's GETATTR and READs agree; on a busy machine they can be 0.5 s apart. Each read extends this, up to `maxSnapshotAgeMs`. */
+const snapshotTtlMs = 500;
+/** Cluster values change every second. */
+const maxSnapshotAgeMs = 1000;
 
-/** Time for which a truncated file is shown empty, in milliseconds. A write usually follows open(O_TRUNC), but `: > FILE` writes nothing. */
-const emptyTime = 1000;
+/** How long a truncated file stays empty. A write usually follows O_TRUNC, but not after `: > FILE`. */
+const truncatedTtlMs = 1000;
 
-/** Longest text that can be written to a file, in bytes: enough for a map of 65,535 lines. */
-const textBytesMax = 4 * 1024 * 1024;
+/** Enough for a map of 65,535 lines. */
+const maxWriteBytes = 4 * 1024 * 1024;
 
-/** Number of texts that are remembered to notice changes. A file whose text was dropped counts as changed, which is always safe. */
-const shownMax = 4096;
+/** A file whose snapshot was evicted counts as changed, which is always safe. */
+const maxSnapshots = 4096;
 
-/** Most objects with a number: enough for 65,535 nodes with twenty files each. */
-const objectsMax = 2 ** 21;
+/** Enough for 65,535 nodes with twenty files each. */
+const maxObjects = 2 ** 21;
 
-/** An object that has a number. */
-interface Named {
+interface LiveInode {
   readonly id: ObjectId;
   readonly path: string;
   readonly parent: ObjectId;
 }
 
-/** The text of a file, or the names of a directory, as clients saw it last. */
-interface Shown {
+/** A file's text or a directory's names, as last served. */
+interface Snapshot {
   readonly bytes: Buffer;
   readonly time: Timestamp;
-  /** Time at which the text was computed, in milliseconds since the epoch. */
+  /** In milliseconds since the epoch. */
   readonly madeAt: number;
-  /** Time until which the text is shown again, in milliseconds since the epoch. */
+  /** Expiry, in milliseconds since the epoch. */
   until: number;
 }
 
@@ -73,30 +68,30 @@ export class LiveTree implements Tree {
   readonly generation: number;
   private readonly top: LiveDirectory;
   private readonly clock: Clock;
-  private readonly named = new Map<ObjectId, Named>([[rootId, { id: rootId, path: '', parent: rootId }]]);
+  private readonly named = new Map<ObjectId, LiveInode>([[rootId, { id: rootId, path: '', parent: rootId }]]);
   private readonly ids = new Map<string, ObjectId>([['', rootId]]);
-  private readonly shown = new Map<ObjectId, Shown>();
-  /** The latest time that was given to a text. */
+  private readonly shown = new Map<ObjectId, Snapshot>();
+  /** The latest timestamp assigned. */
   private last: Timestamp;
-  private readonly began: Timestamp;
+  private readonly startedAt: Timestamp;
 
-  /** Paths have the same ids in every process, so a mount survives a restart of the server. A tree with another layout needs another `generation`. */
+  /** Ids are derived from paths, so mounts survive a restart. Change `generation` when the layout changes. */
   constructor(top: LiveDirectory, generation: number, clock: Clock) {
     this.top = top;
     this.generation = generation;
     this.clock = clock;
-    this.began = fromMilliseconds(clock.now());
-    this.last = this.began;
+    this.startedAt = fromMilliseconds(clock.now());
+    this.last = this.startedAt;
   }
 
   attributes(id: ObjectId): Attributes {
     const object = this.object(id);
     const common = { id, uid: object.kind === 'file' ? (object.owner ?? 0) : 0, gid: 0, device: undefined };
     if (object.kind === 'symlink') {
-      const { began } = this;
-      return { ...common, kind: 'symlink', mode: 0o777, links: 1, size: object.target.length, atime: began, mtime: began, ctime: began };
+      const { startedAt } = this;
+      return { ...common, kind: 'symlink', mode: 0o777, links: 1, size: object.target.length, atime: startedAt, mtime: startedAt, ctime: startedAt };
     }
-    const { bytes, time } = this.look(id, object);
+    const { bytes, time } = this.currentSnapshot(id, object);
     const times = { atime: time, mtime: time, ctime: time };
     if (object.kind === 'directory') return { ...common, ...times, kind: 'directory', mode: 0o555, links: 2, size: 4096 };
     return { ...common, ...times, kind: 'file', mode: object.write === undefined ? 0o444 : 0o644, links: 1, size: bytes.length };
@@ -105,7 +100,7 @@ export class LiveTree implements Tree {
   lookup(directory: ObjectId, name: Name): ObjectId {
     const object = this.directory(directory);
     if (object.child(name) === undefined) throw new TreeError('NOENT', name);
-    return this.number(directory, name);
+    return this.idOf(directory, name);
   }
 
   parent(directory: ObjectId): ObjectId {
@@ -113,9 +108,9 @@ export class LiveTree implements Tree {
     return this.named.get(directory)?.parent ?? rootId;
   }
 
-  /** Yields the entries in the order of their ids, from which cookies are made. */
+  /** Sorted by id, from which cookies are derived. */
   entries(directory: ObjectId, cookie: number): Iterable<DirectoryEntry> {
-    const all = [...this.directory(directory).names()].map((name) => ({ name, id: this.number(directory, name) }));
+    const all = [...this.directory(directory).names()].map((name) => ({ name, id: this.idOf(directory, name) }));
     const entries = all.map(({ name, id }) => ({ name, id, cookie: id + 2 })).sort((a, b) => a.cookie - b.cookie);
     return entries.filter((entry) => entry.cookie > cookie);
   }
@@ -127,52 +122,52 @@ export class LiveTree implements Tree {
   }
 
   read(id: ObjectId, offset: number, target: Buffer): number {
-    return this.look(id, this.file(id)).bytes.copy(target, 0, offset);
+    return this.currentSnapshot(id, this.file(id)).bytes.copy(target, 0, offset);
   }
 
   write(id: ObjectId, offset: number, bytes: Buffer): void {
     const { write } = this.file(id);
-    if (write === undefined) throw new TreeError('ACCES', 'this file only tells');
+    if (write === undefined) throw new TreeError('ACCES', 'this file is read-only');
     const end = offset + bytes.length;
-    if (end > textBytesMax) throw new TreeError('FBIG', `${end} bytes`);
+    if (end > maxWriteBytes) throw new TreeError('FBIG', `${end} bytes`);
     const before = this.shown.get(id)?.bytes ?? Buffer.alloc(0);
     if (offset > before.length) throw new TreeError('INVAL', `${offset} bytes are missing before what was written`);
     const text = Buffer.concat([before.subarray(0, offset), bytes]);
-    // A write can change any text, so none may be shown again.
+    // A write can affect any file, so drop all snapshots.
     this.shown.clear();
     write(text.toString('utf8'));
-    // The file shows the written text for a moment. The next piece is appended to it, and a client that caches it sees a later time with the computed text.
-    this.show(id, text, lifetime);
+    // Serve the written text briefly, so that the next chunk can append to it. The regenerated text gets a later mtime, invalidating client caches.
+    this.storeSnapshot(id, text, snapshotTtlMs);
   }
 
   change(id: ObjectId, change: { readonly size?: number }): void {
     if (change.size === undefined) {
       this.object(id);
-      return; // times and modes cannot be changed, but a program that copies files must not fail when it tries
+      return; // ignore times and modes, so that programs copying files do not fail
     }
     const { write } = this.file(id);
-    if (write === undefined) throw new TreeError('ACCES', 'this file only tells');
-    if (change.size === 0) this.show(id, Buffer.alloc(0), emptyTime);
+    if (write === undefined) throw new TreeError('ACCES', 'this file is read-only');
+    if (change.size === 0) this.storeSnapshot(id, Buffer.alloc(0), truncatedTtlMs);
   }
 
   create(): never {
-    throw new TreeError('PERM', 'names are given here, not made');
+    throw new TreeError('PERM', 'entries of this directory cannot be changed');
   }
 
   link(): never {
-    throw new TreeError('PERM', 'names are given here, not made');
+    throw new TreeError('PERM', 'entries of this directory cannot be changed');
   }
 
   remove(): never {
-    throw new TreeError('PERM', 'names are given here, not made');
+    throw new TreeError('PERM', 'entries of this directory cannot be changed');
   }
 
   removeDirectory(): never {
-    throw new TreeError('PERM', 'names are given here, not made');
+    throw new TreeError('PERM', 'entries of this directory cannot be changed');
   }
 
   rename(): never {
-    throw new TreeError('PERM', 'names are given here, not made');
+    throw new TreeError('PERM', 'entries of this directory cannot be changed');
   }
 
   /** Returns zeros, because nothing is stored. */
@@ -212,11 +207,11 @@ export class LiveTree implements Tree {
   }
 
   /** Returns the id of an existing name. It is a hash of the path. */
-  private number(parent: ObjectId, name: Name): ObjectId {
+  private idOf(parent: ObjectId, name: Name): ObjectId {
     const path = `${this.named.get(parent)?.path ?? ''}/${name}`;
     const known = this.ids.get(path);
     if (known !== undefined) return known;
-    if (this.named.size >= objectsMax) throw new TreeError('NOSPC', `more than ${objectsMax} objects`);
+    if (this.named.size >= maxObjects) throw new TreeError('NOSPC', `more than ${maxObjects} objects`);
     for (let salt = 0; ; salt += 1) {
       const id = createHash('sha256').update(`${path}\0${salt}`).digest().readUInt32BE(0) >>> 1;
       if (id <= rootId || this.named.has(id)) continue;
@@ -226,35 +221,35 @@ export class LiveTree implements Tree {
     }
   }
 
-  /** Returns the text to show now. A directory's text is the list of its names, from which only its time is made. */
-  private look(id: ObjectId, object: LiveFile | LiveDirectory): Shown {
+  /** A directory's snapshot is its list of names, used only for its timestamp. */
+  private currentSnapshot(id: ObjectId, object: LiveFile | LiveDirectory): Snapshot {
     const shown = this.shown.get(id);
     const now = this.clock.now();
     if (shown !== undefined && now < shown.until && now >= shown.madeAt) {
-      shown.until = Math.max(shown.until, Math.min(now + lifetime, shown.madeAt + lifetimeMax));
+      shown.until = Math.max(shown.until, Math.min(now + snapshotTtlMs, shown.madeAt + maxSnapshotAgeMs));
       return shown;
     }
     const text = object.kind === 'file' ? object.read() : [...object.names()].join('/');
-    return this.show(id, Buffer.from(text, 'utf8'), lifetime);
+    return this.storeSnapshot(id, Buffer.from(text, 'utf8'), snapshotTtlMs);
   }
 
-  private show(id: ObjectId, bytes: Buffer, duration: number): Shown {
+  private storeSnapshot(id: ObjectId, bytes: Buffer, duration: number): Snapshot {
     const before = this.shown.get(id);
     const time = before?.bytes.equals(bytes) === true ? before.time : this.now();
     const madeAt = this.clock.now();
     const shown = { bytes, time, madeAt, until: madeAt + duration };
     this.shown.delete(id);
     this.shown.set(id, shown);
-    if (this.shown.size > shownMax) for (const oldest of this.shown.keys()) return this.forget(oldest, shown);
+    if (this.shown.size > maxSnapshots) for (const oldest of this.shown.keys()) return this.forget(oldest, shown);
     return shown;
   }
 
-  private forget(id: ObjectId, shown: Shown): Shown {
+  private forget(id: ObjectId, shown: Snapshot): Snapshot {
     this.shown.delete(id);
     return shown;
   }
 
-  /** Returns a time later than all before, so that a client that caches a text notices the change. */
+  /** Strictly increasing, so that caching clients notice every change. */
   private now(): Timestamp {
     const now = fromMilliseconds(this.clock.now());
     this.last = isLater(now, this.last) ? now : nextTime(this.last);

@@ -1,11 +1,11 @@
-// Tells apart objects that got the same number, which happens when an older copy of a farm is served. docs/architecture.md
+// Distinguishes objects that reuse an id after an older copy of a farm is restored (docs/architecture.md).
 import { randomInt } from 'node:crypto';
 import type { ObjectId } from './tree.ts';
 
 /** File handles have 24 bits for a series. */
 const seriesLimit = 1 << 24;
 
-/** The numbers from `next` on belong to `series`. */
+/** Ids from `next` onwards belong to `series`. */
 export interface SeriesStart {
   readonly next: ObjectId;
   readonly series: number;
@@ -15,10 +15,7 @@ export function isSeries(value: unknown): value is number {
   return typeof value === 'number' && Number.isInteger(value) && value > 0 && value < seriesLimit;
 }
 
-/**
- * Nothing on the disk tells a snapshot that was put back from a restart. So each time a tree is opened again, its new numbers belong to a new, random series,
- * which is in their file handles. The numbers before the first start belong to series 0.
- */
+/** A restored snapshot looks like a restart, so every reopen starts a random series for new ids, which is included in their file handles. The initial series is 0. */
 export class NumberSeries {
   private readonly ascending: SeriesStart[] = [];
 
@@ -26,14 +23,14 @@ export class NumberSeries {
     return [...this.ascending];
   }
 
-  /** Begins a new series at the least number that was never given. The caller records it in the journal, no later than its first object. */
+  /** Starts a series at the next unused id. The caller must journal it no later than its first object. */
   begin(next: ObjectId): SeriesStart {
     const start = { next, series: randomInt(1, seriesLimit) };
     this.add(start);
     return start;
   }
 
-  /** Adds a start. It replaces a series in which no number was given. */
+  /** Replaces any series that has no ids yet. */
   add({ next, series }: SeriesStart): void {
     while ((this.ascending.at(-1)?.next ?? -1) >= next) this.ascending.pop();
     this.ascending.push({ next, series });

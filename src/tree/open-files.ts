@@ -1,21 +1,21 @@
 // Keeps recently used files open, because NFS has READ and WRITE but no open and close.
 import { closeSync, openSync, readSync, writeSync } from 'node:fs';
-import { sentence, systemCode } from '../base/errors.ts';
+import { errorMessage, systemCode } from '../base/errors.ts';
 import { TreeError } from './tree.ts';
 
-/** Most open files: enough while many nodes boot at once, and far below the usual limit of 1024 descriptors. */
-const openLimit = 400;
+/** Enough for many nodes booting at once, and well below the usual limit of 1024 descriptors. */
+const maxOpenFiles = 400;
 
-/** Descriptors by key. Above the limit, the descriptor that was used least recently is closed. */
+/** An LRU cache of descriptors. */
 export class OpenFiles {
   private readonly open = new Map<string, number>();
-  /** Descriptors that are in use by an asynchronous call. They are closed only when that ends, because their numbers would then mean other files. */
+  /** Descriptors in use by asynchronous calls. Closing is deferred, so that their numbers are not reused meanwhile. */
   private readonly inUse = new Map<number, { users: number; closing: string | undefined }>();
-  /** Errors of close(2) by key. They mean that written bytes are lost, and the next fsync(2) does not tell it again. */
+  /** close(2) errors by key. They indicate lost writes that a later fsync(2) would not report. */
   private readonly failures = new Map<string, unknown>();
   private readonly limit: number;
 
-  constructor(limit: number = openLimit) {
+  constructor(limit: number = maxOpenFiles) {
     this.limit = limit;
   }
 
@@ -31,18 +31,18 @@ export class OpenFiles {
     this.open.set(key, fd);
     if (this.open.size > this.limit) {
       const [oldest] = this.open.keys();
-      if (oldest !== undefined) this.put(oldest);
+      if (oldest !== undefined) this.evict(oldest);
     }
     return fd;
   }
 
-  /** Closes the descriptor for `key`, if it is open. Nobody needs what was written to it. */
+  /** Closes the descriptor for `key` and discards any write error. */
   forget(key: string): void {
-    this.put(key);
+    this.evict(key);
     this.failures.delete(key);
   }
 
-  /** Throws the error of close(2) if the bytes that were written for `key` may be lost by it. Tells each error once. */
+  /** Throws a pending close(2) error for `key`, once. */
   check(key: string): void {
     const failure = this.failures.get(key);
     if (failure === undefined) return;
@@ -50,16 +50,16 @@ export class OpenFiles {
     throw failure;
   }
 
-  private put(key: string): void {
+  private evict(key: string): void {
     const fd = this.open.get(key);
     if (fd === undefined) return;
     this.open.delete(key);
     const use = this.inUse.get(fd);
-    if (use === undefined) this.shut(key, fd);
+    if (use === undefined) this.closeFd(key, fd);
     else use.closing = key;
   }
 
-  private shut(key: string, fd: number): void {
+  private closeFd(key: string, fd: number): void {
     try {
       closeSync(fd);
     } catch (error) {
@@ -78,14 +78,14 @@ export class OpenFiles {
       use.users -= 1;
       if (use.users === 0) {
         this.inUse.delete(fd);
-        if (use.closing !== undefined) this.shut(use.closing, fd);
+        if (use.closing !== undefined) this.closeFd(use.closing, fd);
       }
     }
   }
 
   /** Closes the descriptors of all keys that begin with `prefix`. */
   close(prefix = ''): void {
-    for (const key of [...this.open.keys()]) if (key.startsWith(prefix)) this.put(key);
+    for (const key of [...this.open.keys()]) if (key.startsWith(prefix)) this.evict(key);
   }
 }
 
@@ -111,5 +111,5 @@ export function writeFully(fd: number, bytes: Buffer, offset: number | null): vo
 export function ioError(error: unknown): TreeError {
   if (error instanceof TreeError) return error;
   const code = systemCode(error);
-  return new TreeError(code === 'ENOSPC' ? 'NOSPC' : code === 'EDQUOT' ? 'DQUOT' : code === 'EFBIG' ? 'FBIG' : 'IO', sentence(error), error);
+  return new TreeError(code === 'ENOSPC' ? 'NOSPC' : code === 'EDQUOT' ? 'DQUOT' : code === 'EFBIG' ? 'FBIG' : 'IO', errorMessage(error), error);
 }

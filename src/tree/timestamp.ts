@@ -1,4 +1,4 @@
-// Conversion and comparison of file times, which have nanoseconds.
+// Conversion and comparison of nanosecond file timestamps.
 import type { Timestamp } from './tree.ts';
 
 const second = 1_000_000_000n;

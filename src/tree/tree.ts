@@ -1,13 +1,9 @@
-// The interface `Tree`: a file system as the NFS server asks for it, after the model of RFC 1813.
-// Implementations: private/layered-tree.ts (a node's root), disk/disk-tree.ts (a directory of the server) and live-tree.ts (/hpc and /mfs).
+// `Tree` is the NFS server's VFS interface, modelled on RFC 1813. Implementations: private/layered-tree.ts (a node's root), disk/disk-tree.ts (a server directory), live-tree.ts (/hpc and /mfs).
 
-/**
- * Number of an object within one tree, from 1 to 2^32 - 1, because NFSv2 and 32-bit programs have no room for more. It survives renames, copy-on-write and
- * restarts. Another object of the same generation and series gets it only after all other numbers were given.
- */
+/** An inode number: 1 to 2^32 - 1, for NFSv2 and 32-bit programs. Stable across renames, copy-up and restarts. Within a generation and series, reused only when all ids are exhausted. */
 export type ObjectId = number;
 
-/** A component of a path. Each character is one byte (latin1), so that any bytes survive. Never empty, `.` or `..`; contains no `/` or NUL. */
+/** A path component as a byte string (latin1). Never empty, `.` or `..`; contains no `/` or NUL. */
 export type Name = string;
 
 export type Kind = 'file' | 'directory' | 'symlink' | 'block' | 'character' | 'fifo' | 'socket';
@@ -33,7 +29,7 @@ export interface Attributes {
   readonly gid: number;
   /** Size in bytes; for a symlink, the length of its target. */
   readonly size: number;
-  /** Bytes on disk. Present only if holes make this less than the size rounded up to blocks. */
+  /** Bytes on disk; set only for sparse files. */
   readonly allocated?: number | undefined;
   readonly device: Device | undefined;
   readonly atime: Timestamp;
@@ -65,7 +61,7 @@ export interface AttributeChange {
   readonly uid?: number;
   readonly gid?: number;
   readonly size?: number;
-  /** New time of the last access; `now` takes the server's clock. */
+  /** `now` uses the server's clock. */
   readonly atime?: Timestamp | 'now';
   readonly mtime?: Timestamp | 'now';
 }
@@ -81,10 +77,7 @@ export type NewObject =
 export interface DirectoryEntry {
   readonly name: Name;
   readonly id: ObjectId;
-  /**
-   * Position in the directory, from which a listing goes on after this entry. At least 3, because 1 and 2 are `.` and `..`; stays valid while the directory
-   * changes.
-   */
+  /** READDIR resume position, stable while the directory changes. At least 3, since 1 and 2 are `.` and `..`. */
   readonly cookie: number;
 }
 
@@ -96,7 +89,7 @@ export interface Space {
   readonly freeObjects: number;
 }
 
-/** Reason for which a tree refuses a call, named as in errno(3). `STALE`: the object does not exist any more. */
+/** Named as in errno(3). `STALE`: the object no longer exists. */
 export type TreeErrorCode =
   | 'ACCES'
   | 'BADNAME'
@@ -121,7 +114,7 @@ export class TreeError extends Error {
   readonly code: TreeErrorCode;
 
   constructor(code: TreeErrorCode, message: string = code, cause?: unknown) {
-    // No stack trace is made, because it would cost more than a LOOKUP, and every third LOOKUP of a boot ends with NOENT.
+    // Skip the stack trace: it costs more than a LOOKUP, and a third of a boot's LOOKUPs fail with NOENT.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     super(message, cause === undefined ? undefined : { cause });
@@ -131,7 +124,7 @@ export class TreeError extends Error {
   }
 }
 
-/** Longest name, in bytes, as on every Linux file system. */
+/** Linux's NAME_MAX, in bytes. */
 export const nameMax = 255;
 
 export interface TreeUser {
@@ -140,55 +133,46 @@ export interface TreeUser {
   readonly gids: readonly number[];
 }
 
-/**
- * All calls but `stable` and `commit` are synchronous, so none can interrupt another and no locks are needed (docs/decisions/nfs-speed.md). A tree does not
- * check permissions; the NFS server does (nfs/access.ts). All calls throw `TreeError`: STALE for the id of an object that does not exist.
- */
+/** All methods but `ready`, `stable` and `commit` are synchronous, so no locks are needed (docs/decisions/nfs-speed.md). Permissions are checked by nfs/access.ts, not here. Methods throw `TreeError`, with STALE for an unknown id. */
 export interface Tree {
-  /** Returns the tree as this user sees it. Absent if names mean the same for all users, which is usual. */
+  /** Returns a per-user view. Usually absent, since all users see the same files. */
   readonly forUser?: ((user: TreeUser) => Tree) | undefined;
-  /** Number of 32 bits in file handles that tells this tree from others, also from earlier ones of the same owner. */
+  /** 32-bit value in file handles that distinguishes this tree from others, including its owner's earlier ones. */
   readonly generation: number;
-  /** Returns the series of an object's number, for its file handle (number-series.ts). If absent, all numbers are of series 0. */
+  /** Returns an id's series for its file handle (number-series.ts). Defaults to 0. */
   seriesOf?(id: ObjectId): number;
   readonly root: ObjectId;
   attributes(id: ObjectId): Attributes;
-  /** Returns the object that has this name in a directory. Throws NOENT if there is none, NOTDIR if `directory` is not a directory. */
+  /** Throws NOENT or NOTDIR. */
   lookup(directory: ObjectId, name: Name): ObjectId;
-  /** Returns the directory that contains `directory`; for the root, the root itself. */
+  /** The root is its own parent. */
   parent(directory: ObjectId): ObjectId;
-  /** Yields the entries after `cookie` in the order of their cookies, without `.` and `..`; 0 and 2 begin at the start. The caller stops when it has enough. */
+  /** Yields entries after `cookie` in cookie order, without `.` and `..`. Cookies 0 and 2 start from the beginning. The caller may stop early. */
   entries(directory: ObjectId, cookie: number): Iterable<DirectoryEntry>;
-  /** Returns the target of a symlink, one character a byte. Throws INVAL for other objects. */
+  /** Returns the target as a byte string. Throws INVAL for a non-symlink. */
   readlink(id: ObjectId): string;
-  /** Fills `target` with the bytes at `offset` and returns their number, which is less than `target.length` only at the end of the file. */
+  /** Returns the bytes read. Short reads occur only at end of file. */
   read(id: ObjectId, offset: number, target: Buffer): number;
-  /**
-   * Returns the whole content of a file that never changes, followed by three zeros, if it is in memory. It can be sent without copying. Undefined for
-   * other objects, which `read` reads. Absent in trees without such a cache.
-   */
+  /** Returns a cached immutable file followed by three zeros, for zero-copy sending. If undefined, use `read`. */
   cached?(id: ObjectId): Buffer | undefined;
-  /**
-   * Prepares a file for `write`, and for a `change` of its size, if that takes long. Settles when the file is ready; undefined if it is ready already. Without
-   * this call, `write` does the work itself while all other calls wait.
-   */
+  /** Prepares a file asynchronously (copy-up) for a write or resize; undefined if it is ready. Otherwise `write` does this itself, blocking all other calls. */
   ready?(id: ObjectId): Promise<void> | undefined;
   /** Writes all of `bytes` at `offset`; the file grows if needed. The bytes are on disk only after `commit`. */
   write(id: ObjectId, offset: number, bytes: Buffer): void;
   /** Creates an object and returns its id. Throws EXIST if the name is taken. */
   create(directory: ObjectId, name: Name, object: NewObject, change: AttributeChange): ObjectId;
   change(id: ObjectId, change: AttributeChange): void;
-  /** Gives an object a further name (hard link). Throws ISDIR for a directory. */
+  /** Creates a hard link. Throws ISDIR for a directory. */
   link(id: ObjectId, directory: ObjectId, name: Name): void;
-  /** Removes a name. Throws ISDIR for the name of a directory. */
+  /** Like unlink(2). Throws ISDIR for a directory. */
   remove(directory: ObjectId, name: Name): void;
-  /** Removes an empty directory. Throws NOTEMPTY if it is not empty, NOTDIR for other objects. */
+  /** Like rmdir(2). Throws NOTEMPTY or NOTDIR. */
   removeDirectory(directory: ObjectId, name: Name): void;
-  /** Renames as rename(2) does: replaces an existing object of the same kind, and does nothing if both names belong to one object. */
+  /** Like rename(2): replaces an existing target, and does nothing if both names link to one object. */
   rename(from: ObjectId, name: Name, to: ObjectId, newName: Name): void;
   space(): Space;
-  /** Settles when all changes of names and attributes made so far are on disk. */
+  /** Resolves once all metadata changes so far are on disk. */
   stable(): Promise<void>;
-  /** Settles when all bytes written to the file so far are on disk; rejects with IO if that failed. */
+  /** Resolves once the file's data is on disk; rejects with IO on failure. */
   commit(id: ObjectId): Promise<void>;
 }

@@ -1,23 +1,23 @@
-// Remembers a tree's views for the users of one client, for trees in which names can have versions for users.
+// Caches one client's per-user views of a tree with UID or GID tags.
 import type { TreeUser } from './tree.ts';
 
-/** Number of views that are kept. A client has few users, and a view is quickly made again. */
-const viewsMax = 256;
+/** A client has few users, and views are cheap to recreate. */
+const maxViews = 256;
 
 export class UserViews<View> {
-  private readonly make: (user: TreeUser) => View;
+  private readonly createView: (user: TreeUser) => View;
   private readonly views = new Map<string, View>();
 
-  constructor(make: (user: TreeUser) => View) {
-    this.make = make;
+  constructor(createView: (user: TreeUser) => View) {
+    this.createView = createView;
   }
 
   get(user: TreeUser): View {
     const key = `${user.uid} ${user.gids.join(' ')}`;
     const known = this.views.get(key);
     if (known !== undefined) return known;
-    if (this.views.size >= viewsMax) this.views.clear();
-    const view = this.make(user);
+    if (this.views.size >= maxViews) this.views.clear();
+    const view = this.createView(user);
     this.views.set(key, view);
     return view;
   }

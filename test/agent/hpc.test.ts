@@ -4,7 +4,7 @@ import { hpcDirectory } from '../../src/agent/hpc/hpc-directory.ts';
 import { isNfsMount } from '../../src/agent/mfs/loopback-mount.ts';
 import { LiveTree } from '../../src/tree/live-tree.ts';
 import { HpcCluster } from '../support/hpc-cluster.ts';
-import { nfsWorld } from '../support/nfs-world.ts';
+import { nfsEnvironment } from '../support/nfs-fixture.ts';
 
 const ok = 0;
 const eacces = 13;
@@ -15,7 +15,7 @@ let now = 0;
 let cluster: HpcCluster;
 let tree: LiveTree;
 let logged: unknown[];
-let world: ReturnType<typeof nfsWorld>;
+let environment: ReturnType<typeof nfsEnvironment>;
 
 beforeEach(() => {
   now = 1_000_000;
@@ -27,13 +27,13 @@ beforeEach(() => {
     1,
     clock,
   );
-  world = nfsWorld(tree);
+  environment = nfsEnvironment(tree);
 });
 
 async function handle(path: string): Promise<Buffer> {
-  let at = world.root;
+  let at = environment.root;
   for (const name of path.split('/').filter((each) => each !== '')) {
-    const found = await world.client.lookup(at, name);
+    const found = await environment.client.lookup(at, name);
     expect([path, found.status]).toEqual([path, ok]);
     at = found.handle!;
   }
@@ -43,8 +43,8 @@ async function handle(path: string): Promise<Buffer> {
 /** Reads a file as cat(1) does: first its size, then so many bytes. */
 async function cat(path: string): Promise<string> {
   const file = await handle(path);
-  const { attributes } = await world.client.getattr(file);
-  const { data } = await world.client.read(file, 0, attributes!.size);
+  const { attributes } = await environment.client.getattr(file);
+  const { data } = await environment.client.read(file, 0, attributes!.size);
   expect(data!.length).toBe(attributes!.size);
   return data!.toString();
 }
@@ -52,18 +52,18 @@ async function cat(path: string): Promise<string> {
 /** Writes a file as `echo text > path` does: open(O_TRUNC), then one write. */
 async function echo(text: string, path: string): Promise<number> {
   const file = await handle(path);
-  const emptied = await world.client.setattr(file, { size: 0 });
+  const emptied = await environment.client.setattr(file, { size: 0 });
   if (emptied.status !== ok) return emptied.status;
-  return (await world.client.write(file, 0, Buffer.from(text), 2)).status;
+  return (await environment.client.write(file, 0, Buffer.from(text), 2)).status;
 }
 
 async function names(path: string): Promise<string[]> {
-  const { entries } = await world.client.readdir(await handle(path));
+  const { entries } = await environment.client.readdir(await handle(path));
   return (entries ?? []).map(({ name }) => name).filter((name) => name !== '.' && name !== '..');
 }
 
 async function mtime(path: string): Promise<unknown> {
-  return (await world.client.getattr(await handle(path))).attributes!.mtime;
+  return (await environment.client.getattr(await handle(path))).attributes!.mtime;
 }
 
 describe('/hpc', () => {
@@ -123,7 +123,7 @@ describe('/hpc', () => {
   });
 
   test('config is a symlink to admin/config', async () => {
-    expect((await world.client.readlink(await handle('config'))).target).toBe('admin/config');
+    expect((await environment.client.readlink(await handle('config'))).target).toBe('admin/config');
   });
 });
 
@@ -159,8 +159,8 @@ describe('writing', () => {
 
   test('a shell can append a line to admin/config with >>', async () => {
     const file = await handle('admin/config');
-    const { attributes } = await world.client.getattr(file);
-    expect((await world.client.write(file, attributes!.size, Buffer.from('9 10.11.0.19 1\n'), 2)).status).toBe(ok);
+    const { attributes } = await environment.client.getattr(file);
+    expect((await environment.client.write(file, attributes!.size, Buffer.from('9 10.11.0.19 1\n'), 2)).status).toBe(ok);
     expect(cluster.text).toBe('1 10.11.0.11 3\n5 10.11.0.15 1\n9 10.11.0.19 1\n');
   });
 
@@ -179,14 +179,14 @@ describe('writing', () => {
     expect(await echo(text, path)).toBe(code === undefined ? ok : einval);
     expect(JSON.stringify(cluster.list) + cluster.text).toBe(before);
     if (code !== undefined) expect(logged).toEqual([['warn', 'hpc.refused', expect.objectContaining({ file: path, code, reason: expect.any(String) })]]);
-    expect(world.faults).toEqual([]);
+    expect(environment.faults).toEqual([]);
   });
 
   test('writes to read-only files, changes of names, and writes by users other than root are refused', async () => {
     expect(await echo('1\n', 'nodes/1/load')).toBe(eacces);
-    expect((await world.client.create(await handle('admin'), 'new')).status).not.toBe(ok);
-    expect((await world.client.remove(await handle('admin'), 'stay')).status).not.toBe(ok);
-    const user = world.client.as({ uid: 1000, gid: 1000, gids: [] });
+    expect((await environment.client.create(await handle('admin'), 'new')).status).not.toBe(ok);
+    expect((await environment.client.remove(await handle('admin'), 'stay')).status).not.toBe(ok);
+    const user = environment.client.as({ uid: 1000, gid: 1000, gids: [] });
     expect((await user.write(await handle('admin/stay'), 0, Buffer.from('1'), 2)).status).toBe(eacces);
     expect(cluster.self().flags.stay).toBe(false);
   });
@@ -205,25 +205,25 @@ describe('a client that caches', () => {
 
   test('a client gets one consistent text, although the value changes between GETATTR and READ', async () => {
     const file = await handle('nodes/2/load');
-    const { attributes } = await world.client.getattr(file);
+    const { attributes } = await environment.client.getattr(file);
     cluster.change(2, { load: 12_345 });
     now += 20;
-    expect((await world.client.read(file, 0, 4096)).data!.toString()).toBe('380\n');
+    expect((await environment.client.read(file, 0, 4096)).data!.toString()).toBe('380\n');
     expect(attributes!.size).toBe(4);
     now += 500;
     expect(await cat('nodes/2/load')).toBe('12345\n');
   });
 
-  test('a client that reads a long file in pieces gets one consistent text for a second', async () => {
+  test('a client reading a long file in chunks gets a consistent snapshot for a second', async () => {
     const file = await handle('info/nodes');
     const pieces: string[] = [];
     for (let offset = 0; offset < 2000; offset += 250) {
       cluster.change(2, { load: 1000 + offset });
-      pieces.push((await world.client.read(file, offset, 250)).data!.toString());
+      pieces.push((await environment.client.read(file, offset, 250)).data!.toString());
       now += 90;
     }
     expect(JSON.parse(pieces.join('').split('\n')[1]!)).toMatchObject({ id: 2, load: 380 });
-    for (let looks = 0; looks < 20; looks += 1, now += 90) await world.client.getattr(file);
+    for (let looks = 0; looks < 20; looks += 1, now += 90) await environment.client.getattr(file);
     expect(await cat('info/nodes')).toContain('"load":2750');
   });
 
@@ -234,7 +234,7 @@ describe('a client that caches', () => {
     now += 1000;
     expect((await names('nodes')).sort()).toEqual(['1', '2', '3', '9']);
     expect(await mtime('nodes')).not.toEqual(before);
-    expect((await world.client.getattr(old)).status).toBe(stale);
+    expect((await environment.client.getattr(old)).status).toBe(stale);
   });
 
   test('file handles stay valid after a restart of the agent', async () => {
@@ -247,12 +247,12 @@ describe('a client that caches', () => {
     for (const path of ['admin/stay', 'nodes/3/load', 'info']) expect(id(again, path)).toBe(id(tree, path));
   });
 
-  test('a listing in pieces has the same entries as a listing at once', async () => {
+  test('a paged listing matches a complete one', async () => {
     const whole = await names('nodes/2');
     const pieces: string[] = [];
     const directory = await handle('nodes/2');
     for (let cookie = 0; ; ) {
-      const { entries, endOfDirectory } = await world.client.readdir(directory, cookie, 200);
+      const { entries, endOfDirectory } = await environment.client.readdir(directory, cookie, 200);
       pieces.push(...entries!.map(({ name }) => name));
       if (endOfDirectory) break;
       cookie = entries!.at(-1)!.cookie;

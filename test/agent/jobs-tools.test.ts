@@ -1,14 +1,14 @@
-// Tests the files and tools about jobs: where a job is, why it stays, and how it is sent away.
+// Tests the job files and tools: location, migration blockers and manual migration.
 import { describe, expect, test } from 'vitest';
 import { hpcDirectory } from '../../src/agent/hpc/hpc-directory.ts';
 import { migrate } from '../../src/agent/tools/migrate.ts';
 import { mosctl } from '../../src/agent/tools/mosctl.ts';
-import { table } from '../../src/agent/tools/mps.ts';
+import { formatProcessTable } from '../../src/agent/tools/mps.ts';
 import { withNodes } from '../../src/agent/tools/mtop.ts';
-import { explained, why } from '../../src/agent/tools/why.ts';
+import { explainJob, why } from '../../src/agent/tools/why.ts';
 import { LiveTree } from '../../src/tree/live-tree.ts';
 import { hpcJob } from '../support/hpc-cluster.ts';
-import { toolWorld } from '../support/hpc-tools.ts';
+import { toolEnvironment } from '../support/hpc-tools.ts';
 
 const flags = { stay: false, lstay: false, block: false, quiet: false, nomfs: false, expel: false };
 const name = (id: number) => `n${id}`;
@@ -46,100 +46,100 @@ describe('why', () => {
       ],
     ],
   ])('of %s', (_what, job, lines) => {
-    expect(explained(job, flags, name)).toEqual(lines);
+    expect(explainJob(job, flags, name)).toEqual(lines);
   });
 
   test('names the flag that keeps all jobs here', () => {
-    expect(explained(hpcJob(7), { ...flags, stay: true }, name)).toContain('  mosctl nostay');
-    expect(explained(hpcJob(7), { ...flags, lstay: true }, name)).toContain('  mosctl nolstay');
+    expect(explainJob(hpcJob(7), { ...flags, stay: true }, name)).toContain('  mosctl nostay');
+    expect(explainJob(hpcJob(7), { ...flags, lstay: true }, name)).toContain('  mosctl nolstay');
   });
 
   test('looks at the flags of the node where the job is', async () => {
-    const world = toolWorld(); // its node 3 has stay set
-    world.cluster.jobList = [hpcJob(7, { node: 3, atHome: false }), hpcJob(8, { node: 2, atHome: false })];
-    world.cluster.setFlag('stay', true);
-    const { out } = await world.run(why, '7');
+    const environment = toolEnvironment(); // its node 3 has stay set
+    environment.cluster.jobList = [hpcJob(7, { node: 3, atHome: false }), hpcJob(8, { node: 2, atHome: false })];
+    environment.cluster.setFlag('stay', true);
+    const { out } = await environment.run(why, '7');
     expect(out).toContain('node 3 (n3) has stay set: no job leaves it by itself\n  there: mosctl nostay\n');
     expect(out).not.toContain('nothing holds it');
-    expect((await world.run(why, '8')).out).toContain('nothing holds it');
+    expect((await environment.run(why, '8')).out).toContain('nothing holds it');
   });
 
   test('says that a process is no job, and fails if there is no such process', async () => {
-    const world = toolWorld();
-    expect(await world.run(why, String(process.pid))).toMatchObject({ status: 1, out: expect.stringContaining('was not started with mosrun') });
-    expect((await world.run(why, '4194304')).status).toBe(2);
+    const environment = toolEnvironment();
+    expect(await environment.run(why, String(process.pid))).toMatchObject({ status: 1, out: expect.stringContaining('was not started with mosrun') });
+    expect((await environment.run(why, '4194304')).status).toBe(2);
   });
 });
 
 describe('a process of a job, as top shows it', () => {
   const guest = { pid: 812, home: 2, deputy: 99, uid: 1000, gid: 1000, command: 'awk', memory: 8192, used: 1500, moves: 2 };
-  const worldWith = (cgroup: string) => {
-    const world = toolWorld();
-    world.cluster.jobList = [hpcJob(7, { asked: 'done' })];
-    world.cluster.guestList = [guest];
-    world.files.set('/proc/815/cgroup', `0::${cgroup}\n`);
-    world.files.set('/sys/fs/cgroup/farm-jobs/2-99-123/cgroup.procs', '812\n815\n');
-    return world;
+  const environmentWith = (cgroup: string) => {
+    const environment = toolEnvironment();
+    environment.cluster.jobList = [hpcJob(7, { asked: 'done' })];
+    environment.cluster.guestList = [guest];
+    environment.files.set('/proc/815/cgroup', `0::${cgroup}\n`);
+    environment.files.set('/sys/fs/cgroup/farm-jobs/2-99-123/cgroup.procs', '812\n815\n');
+    return environment;
   };
 
   test('is moved and explained with its job', async () => {
-    const world = worldWith('/farm-jobs/1-7-123');
-    expect((await world.run(migrate, '815', '2')).status).toBe(0);
-    expect(world.cluster.asked).toEqual(['send 7 2']);
-    expect(await world.run(why, '815')).toMatchObject({ status: 0, out: expect.stringContaining('job 7 (awk) runs at home') });
+    const environment = environmentWith('/farm-jobs/1-7-123');
+    expect((await environment.run(migrate, '815', '2')).status).toBe(0);
+    expect(environment.cluster.asked).toEqual(['send 7 2']);
+    expect(await environment.run(why, '815')).toMatchObject({ status: 0, out: expect.stringContaining('job 7 (awk) runs at home') });
   });
 
-  test('of a guest moves with it, and its home knows why it is here', async () => {
-    const world = worldWith('/farm-jobs/2-99-123');
-    expect((await world.run(migrate, '815', 'home')).status).toBe(0);
-    expect(world.cluster.asked).toEqual(['send guest 812 0']);
-    expect(await world.run(why, '815')).toMatchObject({ status: 1, out: 'process 815 belongs to job 99 of node 2 (n2)\n  there: why 99\n' });
+  test('of a guest migrates with it, and its home knows the reason', async () => {
+    const environment = environmentWith('/farm-jobs/2-99-123');
+    expect((await environment.run(migrate, '815', 'home')).status).toBe(0);
+    expect(environment.cluster.asked).toEqual(['send guest 812 0']);
+    expect(await environment.run(why, '815')).toMatchObject({ status: 1, out: 'process 815 belongs to job 99 of node 2 (n2)\n  there: why 99\n' });
   });
 
   test("is no part of a job if its cgroup is another's", async () => {
-    expect((await worldWith('/farm-jobs/holders').run(migrate, '815', '2')).status).toBe(2);
+    expect((await environmentWith('/farm-jobs/holders').run(migrate, '815', '2')).status).toBe(2);
   });
 });
 
 describe('migrate', () => {
   test("writes the job's target, and waits until the job is there", async () => {
-    const world = toolWorld();
-    world.cluster.jobList = [hpcJob(7, { asked: 'done', node: 2, atHome: false })];
-    expect((await world.run(migrate, '7', '2')).status).toBe(0);
-    expect((await world.run(migrate, '7', 'home')).status).toBe(0);
-    expect((await world.run(migrate, '7', 'balance')).status).toBe(0);
-    expect(world.cluster.asked).toEqual(['send 7 2', 'send 7 0', 'send 7 -1']);
+    const environment = toolEnvironment();
+    environment.cluster.jobList = [hpcJob(7, { asked: 'done', node: 2, atHome: false })];
+    expect((await environment.run(migrate, '7', '2')).status).toBe(0);
+    expect((await environment.run(migrate, '7', 'home')).status).toBe(0);
+    expect((await environment.run(migrate, '7', 'balance')).status).toBe(0);
+    expect(environment.cluster.asked).toEqual(['send 7 2', 'send 7 0', 'send 7 -1']);
   });
 
-  test('says why the job did not move', async () => {
-    const world = toolWorld();
-    world.cluster.jobList = [hpcJob(7, { asked: 'failed: node 2 takes no guests (mosctl block)' })];
-    expect(await world.run(migrate, '7', '2')).toMatchObject({
+  test('reports why the job did not migrate', async () => {
+    const environment = toolEnvironment();
+    environment.cluster.jobList = [hpcJob(7, { asked: 'failed: node 2 takes no guests (mosctl block)' })];
+    expect(await environment.run(migrate, '7', '2')).toMatchObject({
       status: 2,
       complaint: 'job 7 stays on node 1: node 2 takes no guests (mosctl block)\n  why 7\n',
     });
   });
 
-  test('says that the job is best where it is, which is no failure', async () => {
-    const world = toolWorld();
-    world.cluster.jobList = [hpcJob(7, { asked: 'done: no move would make the cluster faster' })];
-    expect(await world.run(migrate, '7', 'balance')).toEqual({
+  test('succeeds if the job is already on the best node', async () => {
+    const environment = toolEnvironment();
+    environment.cluster.jobList = [hpcJob(7, { asked: 'done: no move would make the cluster faster' })];
+    expect(await environment.run(migrate, '7', 'balance')).toEqual({
       status: 0,
       out: 'job 7 stays on node 1: no move would make the cluster faster\n',
       complaint: '',
     });
-    expect((await world.run(why, '7')).out).not.toContain('the last request');
+    expect((await environment.run(why, '7')).out).not.toContain('the last request');
   });
 
   test('sends a guest of another home by its pid here', async () => {
-    const world = toolWorld();
-    world.cluster.guestList = [{ pid: 812, home: 2, deputy: 99, uid: 1000, gid: 1000, command: 'awk', memory: 8192, used: 1500, moves: 2 }];
-    expect((await world.run(migrate, '812', 'home')).status).toBe(0);
-    expect(world.cluster.asked).toEqual(['send guest 812 0']);
+    const environment = toolEnvironment();
+    environment.cluster.guestList = [{ pid: 812, home: 2, deputy: 99, uid: 1000, gid: 1000, command: 'awk', memory: 8192, used: 1500, moves: 2 }];
+    expect((await environment.run(migrate, '812', 'home')).status).toBe(0);
+    expect(environment.cluster.asked).toEqual(['send guest 812 0']);
   });
 
   test('refuses a process that is no job', async () => {
-    expect(await toolWorld().run(migrate, String(process.pid), '2')).toMatchObject({
+    expect(await toolEnvironment().run(migrate, String(process.pid), '2')).toMatchObject({
       status: 2,
       complaint: expect.stringContaining('it was not started with mosrun'),
     });
@@ -152,17 +152,17 @@ describe.each([
 ] as const)('%s of a mosrun that has only just been started', (_name, tool, more) => {
   const pid = process.pid;
   const starting = () => {
-    const world = toolWorld();
-    world.patience = 1000;
-    world.files.set(`/proc/${pid}/comm`, 'cpujob\n');
-    return world;
+    const environment = toolEnvironment();
+    environment.timeoutMs = 1000;
+    environment.files.set(`/proc/${pid}/comm`, 'cpujob\n');
+    return environment;
   };
 
   test('waits until it is a job', async () => {
-    const world = starting();
+    const environment = starting();
     let looks = 0;
-    Object.assign(world.cluster, { jobs: () => (++looks > 3 ? [hpcJob(pid, { asked: 'done' })] : []) });
-    expect(await world.run(tool, String(pid), ...more)).toMatchObject({ status: 0, complaint: '' });
+    Object.assign(environment.cluster, { jobs: () => (++looks > 3 ? [hpcJob(pid, { asked: 'done' })] : []) });
+    expect(await environment.run(tool, String(pid), ...more)).toMatchObject({ status: 0, complaint: '' });
   });
 
   test('does not wait for ever', async () => {
@@ -171,12 +171,12 @@ describe.each([
 });
 
 describe('the files of a job', () => {
-  const world = toolWorld();
-  world.cluster.jobList = [hpcJob(7, { node: 3, atHome: false, moves: 2, obstacles: [socket] })];
-  world.cluster.guestList = [{ pid: 812, home: 2, deputy: 99, uid: 1000, gid: 100, command: 'awk', memory: 8193, used: 1500, moves: 2 }];
+  const environment = toolEnvironment();
+  environment.cluster.jobList = [hpcJob(7, { node: 3, atHome: false, moves: 2, obstacles: [socket] })];
+  environment.cluster.guestList = [{ pid: 812, home: 2, deputy: 99, uid: 1000, gid: 100, command: 'awk', memory: 8193, used: 1500, moves: 2 }];
   let now = 0;
   const tree = new LiveTree(
-    hpcDirectory(world.cluster, () => {}, { now: () => now }),
+    hpcDirectory(environment.cluster, () => {}, { now: () => now }),
     1,
     { now: () => now },
   );
@@ -207,20 +207,20 @@ describe('the files of a job', () => {
   });
 
   test('disappear with the job', () => {
-    world.cluster.jobList = [];
+    environment.cluster.jobList = [];
     expect(() => find('jobs/7')).toThrow(expect.objectContaining({ code: 'NOENT' }));
   });
 });
 
 describe('mps', () => {
-  test('shows where jobs are, how often they moved and what holds them', () => {
+  test('shows the node, migration count and blockers of each job', () => {
     const ps = '    PID TTY      STAT     TIME COMMAND\n      7 pts/0    S    00:00:00 mosrun awk\n';
     const job = hpcJob(7, { node: 3, atHome: false, moves: 2, obstacles: [socket], locked: true });
-    expect(table(ps, () => ({ node: 3, job }), '--ominfo').split('\n')[1]).toBe('      7    3     2 1    socket   mosrun awk');
+    expect(formatProcessTable(ps, () => ({ node: 3, job }), '--ominfo').split('\n')[1]).toBe('      7    3     2 1    socket   mosrun awk');
   });
 });
 
-describe('the processor time of a job is its own, not that of its mosrun', () => {
+describe('the CPU time of a job is its own, not that of its mosrun', () => {
   const day = 86_400_000;
 
   test.each([
@@ -230,7 +230,7 @@ describe('the processor time of a job is its own, not that of its mosrun', () =>
     const job = hpcJob(4711, { node: 3, atHome: false, cpu, used });
     const place = (pid: string) => (pid === '4711' ? { node: 3, job } : { node: 0, job: undefined });
     const ps = '    PID TTY      STAT     TIME COMMAND\n   4711 pts/0    S    00:00:00 mosrun awk\n';
-    expect(table(ps, place, undefined)).toContain(` ${hours} mosrun awk`);
+    expect(formatProcessTable(ps, place, undefined)).toContain(` ${hours} mosrun awk`);
     const top = ['    PID USER     %CPU  %MEM     TIME+ COMMAND', '      1 root      0.7   0.1   0:26.57 init', '   4711 eva       0.0   0.0   0:00.01 mosrun'];
     expect(withNodes(top.join('\n'), place)).toEqual([
       '    PID N# USER     %CPU  %MEM     TIME+ COMMAND',
@@ -242,16 +242,16 @@ describe('the processor time of a job is its own, not that of its mosrun', () =>
 
 describe('mosctl bring', () => {
   test('waits until the last job is home', async () => {
-    const world = toolWorld();
-    world.cluster.jobList = [hpcJob(7, { node: 3, atHome: false })];
-    let left = 12; // one comes each time that somebody looks
+    const environment = toolEnvironment();
+    environment.cluster.jobList = [hpcJob(7, { node: 3, atHome: false })];
+    let left = 12; // one job returns per poll
     let asked = false;
     const bring = () => {
       asked = true;
     };
-    Object.assign(world.cluster, { bring, abroad: () => (asked && left > 0 ? --left : left) });
-    world.patience = 20;
-    expect(await world.run(mosctl, 'bring')).toMatchObject({ status: 0, out: expect.stringMatching(/^\d+ jobs are abroad\n/) });
+    Object.assign(environment.cluster, { bring, abroad: () => (asked && left > 0 ? --left : left) });
+    environment.timeoutMs = 20;
+    expect(await environment.run(mosctl, 'bring')).toMatchObject({ status: 0, out: expect.stringMatching(/^\d+ jobs are abroad\n/) });
     expect(left).toBe(0);
   });
 });
@@ -259,17 +259,17 @@ describe('mosctl bring', () => {
 describe('a plain process on a node that adopts', () => {
   const plain = hpcJob(70, { isPlain: true, thinks: '' });
 
-  test('why says what holds it', async () => {
-    const world = toolWorld();
-    world.cluster.plainList = [{ ...plain, obstacles: [socket] }];
+  test('`why` reports its migration blocker', async () => {
+    const environment = toolEnvironment();
+    environment.cluster.plainList = [{ ...plain, obstacles: [socket] }];
     const out = `process 70 (awk) runs here; it is adopted when it is to move\nit cannot move: ${socket.message}\n  ${socket.remedy}\n`;
-    expect(await world.run(why, '70')).toMatchObject({ status: 1, out });
+    expect(await environment.run(why, '70')).toMatchObject({ status: 1, out });
   });
 
-  test('migrate asks for its move, but not for one to where it is', async () => {
-    const world = toolWorld();
-    world.cluster.plainList = [{ ...plain, asked: 'done' }];
-    expect([(await world.run(migrate, '70', 'home')).status, (await world.run(migrate, '70', '2')).status]).toEqual([0, 0]);
-    expect(world.cluster.asked).toEqual(['send 70 2']);
+  test('`migrate` requests its migration, except to its current node', async () => {
+    const environment = toolEnvironment();
+    environment.cluster.plainList = [{ ...plain, asked: 'done' }];
+    expect([(await environment.run(migrate, '70', 'home')).status, (await environment.run(migrate, '70', '2')).status]).toEqual([0, 0]);
+    expect(environment.cluster.asked).toEqual(['send 70 2']);
   });
 });

@@ -10,13 +10,13 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { type AgentReport, readReport, reportPath } from '../../src/cluster/messages/server/report.ts';
 
-/** 127.x.y.0/24 of this process, so that test runs beside each other do not meet on a port. */
+/** A 127.x.y.0/24 per process, so that concurrent runs have no port conflicts. */
 export const network = `127.${100 + (process.pid % 100)}.${(process.pid >> 7) % 256}`;
 
-/** Time that an event may take on a busy machine, in milliseconds; then the test fails and shows the log. */
-const patience = 15_000;
+/** Allows for a busy machine. On expiry the test fails and prints the log. */
+const eventTimeoutMs = 15_000;
 
-export interface Workplace {
+export interface AgentWorkspace {
   readonly path: string;
   readonly bundle: string;
   /** Lets `systemctl is-system-running` of all agents say that the boot is complete. */
@@ -24,8 +24,8 @@ export interface Workplace {
   remove(): void;
 }
 
-/** Bundles the agent as `npm run build` does. Tests run where systemd does not, so a stand-in for systemctl tells of a boot that they finish. */
-export async function workplace(): Promise<Workplace> {
+/** Bundles the agent like `npm run build`. A fake systemctl lets tests decide when the boot completes. */
+export async function createAgentWorkspace(): Promise<AgentWorkspace> {
   const path = mkdtempSync(join(tmpdir(), 'farm-agent-'));
   const bundle = join(path, 'farm-agent.mjs');
   const entry = fileURLToPath(new URL('../../src/agent/main.ts', import.meta.url));
@@ -54,13 +54,13 @@ export interface Launched {
   readonly socket: string;
   /** All of stderr so far. */
   said(): string;
-  /** Settles when it has said a line like this after the first `since` characters; gives how much it had said then. */
+  /** Waits for a matching line after offset `since`, and returns the log length at that point. */
   until(pattern: RegExp, since?: number): Promise<number>;
   /** Settles with the exit status, or the signal that ended it. */
   readonly ended: Promise<number | string>;
 }
 
-export function launch(place: Workplace, name: string, args: readonly string[]): Launched {
+export function launch(place: AgentWorkspace, name: string, args: readonly string[]): Launched {
   const socket = join(place.path, `${name}.sock`);
   const child = spawn(process.execPath, [place.bundle, '--socket', socket, '--state-dir', join(place.path, `${name}.state`), '--hpc', 'none', ...args], {
     stdio: ['ignore', 'ignore', 'pipe'],
@@ -80,7 +80,7 @@ export function launch(place: Workplace, name: string, args: readonly string[]):
     ended,
     said: () => text,
     async until(pattern, since = 0) {
-      const limit = AbortSignal.timeout(patience);
+      const limit = AbortSignal.timeout(eventTimeoutMs);
       while (!pattern.test(text.slice(since))) {
         if (limit.aborted || child.exitCode !== null) throw new Error(`${name} never said ${pattern}, but:\n${text.slice(since)}`);
         await once(heard, 'text', { signal: limit }).catch(() => {});
@@ -93,7 +93,7 @@ export function launch(place: Workplace, name: string, args: readonly string[]):
 export interface Listener {
   readonly port: number;
   readonly reports: AgentReport[];
-  /** Settles with the first report, past or to come, of which this is true. */
+  /** Resolves with the first matching report, past or future. */
   until(what: string, match: (report: AgentReport) => boolean, since?: number): Promise<AgentReport>;
   close(): Promise<void>;
 }
@@ -119,7 +119,7 @@ export async function listenForReports(port = 0): Promise<Listener> {
     port: (server.address() as AddressInfo).port,
     reports,
     async until(what, match, since = 0) {
-      const limit = AbortSignal.timeout(patience);
+      const limit = AbortSignal.timeout(eventTimeoutMs);
       for (;;) {
         const found = reports.slice(since).find(match);
         if (found !== undefined) return found;
@@ -135,8 +135,8 @@ export async function listenForReports(port = 0): Promise<Listener> {
   };
 }
 
-/** Runs the bundle to its end, as a person would at a prompt. */
-export async function runAgent(place: Workplace, args: readonly string[]): Promise<{ status: number | string; stdout: string; stderr: string }> {
+/** Runs the bundle as a command and waits for it to exit. */
+export async function runAgent(place: AgentWorkspace, args: readonly string[]): Promise<{ status: number | string; stdout: string; stderr: string }> {
   const child = spawn(process.execPath, [place.bundle, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
   const texts = { stdout: '', stderr: '' };
   child.stdout.setEncoding('utf8').on('data', (chunk: string) => {

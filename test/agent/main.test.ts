@@ -1,16 +1,16 @@
-// Tests what the agent says when it cannot start, and what `status` says when there is no agent.
+// Tests the agent's startup errors, and `status` without an agent.
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
-import { launch, network, runAgent, type Workplace, workplace } from './launch.ts';
+import { launch, network, runAgent, type AgentWorkspace, createAgentWorkspace } from './launch.ts';
 
-let place: Workplace;
+let place: AgentWorkspace;
 const own = `${network}.61`;
 
 beforeAll(async () => {
-  place = await workplace();
+  place = await createAgentWorkspace();
   writeFileSync(join(place.path, 'map'), `61 ${own} 1\n`);
   writeFileSync(join(place.path, 'bad'), '1 x\n');
   writeFileSync(join(place.path, 'named'), '1 localhost 1\n');
@@ -35,7 +35,7 @@ function options(change: Readonly<Record<string, string>> = {}): string[] {
   return Object.entries(all).flatMap(([name, value]) => [name, value.replace('PLACE', place.path)]);
 }
 
-describe('an agent that cannot start ends with status 2, one sentence and one remedy', () => {
+describe('an agent that cannot start exits with 2, a message and a hint', () => {
   test.each([
     ['without a key', { '--key-file': 'PLACE/nokey' }, /^farm-agent: there is no .*\/nokey\n {2}the farm server writes it into the root of its nodes/],
     ['with a word for a key', { '--key-file': 'PLACE/short' }, /^farm-agent: .*\/short holds no farm key\n {2}a key is one word of 32 or more/],
@@ -96,7 +96,7 @@ test('an agent replaces the socket that a dead one left, and survives SIGHUP', a
 });
 
 describe('status', () => {
-  test('status without an agent ends with exit status 2 and says where to look', async () => {
+  test('status without an agent exits with 2 and a hint', async () => {
     const { status, stderr } = await runAgent(place, ['status', '--socket', join(place.path, 'none.sock')]);
     expect(stderr).toMatch(/^farm-agent: no agent answers on \S+none.sock \(ENOENT\)\n {2}see why with: systemctl status farm-agent\n$/);
     expect(status).toBe(2);

@@ -83,7 +83,7 @@ test('calls after `close` are refused', async () => {
   await expect(thread.root(false)).rejects.toMatchObject({ code: 'mfs.fault' });
 });
 
-test('the thread can number more objects than its heap has room for, also after a restart', async () => {
+test('the thread can number more objects than fit in its heap, even after a restart', async () => {
   await start().root(false);
   await files?.close();
   const first = 1000;

@@ -1,8 +1,8 @@
 // The mount options of /mfs, and their cache time in farm.yaml, openmosix.config and the agent.
 import { expect, test } from 'vitest';
-import { mfsCacheSecondsMax, mfsOptions } from '../../src/agent/mfs/mount-options.ts';
+import { maxMfsCacheSeconds, mfsOptions } from '../../src/agent/mfs/mount-options.ts';
 import { readNodeConfig } from '../../src/agent/settings/openmosix-config.ts';
-import { openmosixLines, openmosixShape } from '../../src/farm/config/openmosix-setting.ts';
+import { openmosixLines, openmosixSchema } from '../../src/farm/config/openmosix-setting.ts';
 
 test('/mfs caches nothing by default', () => {
   expect(mfsOptions(0)).toMatch(/,noac,lookupcache=none,nordirplus,/);
@@ -15,11 +15,11 @@ test('with MFSCACHE, names, attributes and listings are cached for that time, bu
   for (const option of ['noac', 'nordirplus', 'nocto']) expect(options).not.toContain(option);
 });
 
-test('farm.yaml, openmosix.config and the agent accept the same longest time', () => {
-  const [{ key, value } = { key: '', value: '' }] = openmosixLines(openmosixShape.parse({ mfs_cache: mfsCacheSecondsMax }));
+test('farm.yaml, openmosix.config and the agent accept the same maximum', () => {
+  const [{ key, value } = { key: '', value: '' }] = openmosixLines(openmosixSchema.parse({ mfs_cache: maxMfsCacheSeconds }));
   expect([key, value]).toEqual(['MFSCACHE', '60']);
   expect(readNodeConfig(new Map([[key, value]])).mfsCache).toBe(60);
   expect(readNodeConfig(new Map()).mfsCache).toBe(0);
   expect(() => readNodeConfig(new Map([[key, '61']]))).toThrow('MFSCACHE is "61"');
-  expect(openmosixShape.safeParse({ mfs_cache: mfsCacheSecondsMax + 1 }).success).toBe(false);
+  expect(openmosixSchema.safeParse({ mfs_cache: maxMfsCacheSeconds + 1 }).success).toBe(false);
 });

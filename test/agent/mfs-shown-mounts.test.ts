@@ -69,7 +69,7 @@ test('a node with its root in memory shows its shared paths, each with the rules
   ]);
 });
 
-test('a faulty line among the shared paths is reported by its number, and the others count', () => {
+test('an invalid shared path line is reported by number, and the others apply', () => {
   const faulty: number[] = [];
   const shared = parseSharedPaths('# a comment\n\na:/one some 1 2\na:/two\troot 1  2\r\na:/three all 1\n', (line) => faulty.push(line));
   expect([[...shared.keys()], faulty]).toEqual([['a:/two'], [3, 5]]);
@@ -109,7 +109,7 @@ test('the stamp changes when another file system is mounted at the same place', 
   expect(stamp('22 21 0:2 / /a rw - tmpfs p rw')).not.toBe(stamp('23 21 0:2 / /a rw - tmpfs p rw'));
 });
 
-test('a root in memory that an old image has mounted is named, with its remedy', () => {
+test('a RAM root mounted by an old image is reported with a hint', () => {
   const why = (options: string) =>
     whyRootIsHidden(parseMounts(`21 1 0:20 / / rw - overlay overlay rw,${options},uuid=on\n27 21 0:25 / /tmp rw - tmpfs tmpfs rw`));
   expect(why('lowerdir=/run/farm/below')).toMatch(/root: ram.*farm image build/);

@@ -17,7 +17,7 @@ import { type TcpExchange, tcpExchange } from '../support/rpc-client.ts';
 const { OK, ACCES, IO, JUKEBOX, NOENT, PERM, STALE, XDEV } = statusNumbers;
 const me = { uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 };
 
-interface World {
+interface Environment {
   readonly scratch: string;
   readonly network: FakeNetwork;
   readonly services: MfsService[];
@@ -31,14 +31,14 @@ interface World {
   readonly start: (node: number) => Promise<MfsService>;
 }
 
-async function openWorld(): Promise<World> {
+async function openEnvironment(): Promise<Environment> {
   const scratch = mkdtempSync(join(tmpdir(), 'farm-mfs-'));
   const network = fakeNetwork();
   const nomfs = new Set<number>();
   const down = new Set<number>([3]);
   const start = (node: number) =>
     startMfs({
-      ...{ self: node, link: network.link(node), log: silentLog, port: 0, privileged: false, patience: { mfs: 300, away: 10_000, silence: 50 } },
+      ...{ self: node, link: network.link(node), log: silentLog, port: 0, privileged: false, timeoutMs: { mfs: 300, away: 10_000, silence: 50 } },
       // Other nodes learn of `nomfs` later, so only the node itself knows it here.
       members: () => [1, 2, 3].map((id) => ({ id, isUp: !down.has(id), isLost: false, nomfs: false })),
       nomfs: () => nomfs.has(node),
@@ -53,28 +53,28 @@ async function openWorld(): Promise<World> {
   return { scratch, network, services, wires: [wire], client, top: mounted.handle ?? Buffer.alloc(0), nomfs, down, start };
 }
 
-let world: World;
+let environment: Environment;
 beforeEach(async () => {
-  world = await openWorld();
+  environment = await openEnvironment();
 });
 afterEach(async () => {
-  for (const wire of world.wires) wire.close();
-  for (const service of world.services) await service.close();
-  rmSync(world.scratch, { recursive: true });
+  for (const wire of environment.wires) wire.close();
+  for (const service of environment.services) await service.close();
+  rmSync(environment.scratch, { recursive: true });
 });
 
-const there = (...path: string[]) => join(world.scratch, 'node2', ...path);
+const there = (...path: string[]) => join(environment.scratch, 'node2', ...path);
 async function node(number: number): Promise<Buffer> {
-  const { status, handle } = await world.client.lookup(world.top, String(number));
+  const { status, handle } = await environment.client.lookup(environment.top, String(number));
   expect(status).toBe(OK);
   return handle ?? Buffer.alloc(0);
 }
 
 describe('/mfs', () => {
-  const target = async (name: string) => (await world.client.readlink((await world.client.lookup(world.top, name)).handle ?? world.top)).target;
+  const target = async (name: string) => (await environment.client.readlink((await environment.client.lookup(environment.top, name)).handle ?? environment.top)).target;
 
   test('/mfs has a directory for each node that is up, and the names of openMosix', async () => {
-    const { entries } = await world.client.readdir(world.top);
+    const { entries } = await environment.client.readdir(environment.top);
     expect(entries.map(({ name }) => name).sort()).toEqual(['.', '..', '1', '2', 'here', 'home', 'lastexec', 'magic', 'selected']);
     expect(await Promise.all(['here', 'home', 'magic', 'selected'].map(target))).toEqual(['1', '/', '1', '/proc/self/fd/511']);
   });
@@ -82,38 +82,38 @@ describe('/mfs', () => {
   test('lastexec is a symlink to nothing, whose target explains why it does not work', async () => {
     const reason = (await target('lastexec')) ?? '';
     expect(reason).toMatch(/^unknown: [^/]+$/);
-    expect((await world.client.lookup(world.top, reason)).status).toBe(NOENT);
-    expect((await world.client.create(world.top, reason)).status).toBe(PERM);
+    expect((await environment.client.lookup(environment.top, reason)).status).toBe(NOENT);
+    expect((await environment.client.create(environment.top, reason)).status).toBe(PERM);
   });
 
   test('a listing of /mfs has no handles for nodes, so that the kernel looks each node up', async () => {
-    const { entries } = await world.client.readdirplus(world.top);
+    const { entries } = await environment.client.readdirplus(environment.top);
     const withHandles = entries.filter(({ handle }) => handle !== undefined).map(({ name }) => name);
     expect(withHandles.sort()).toEqual(['.', '..', 'here', 'home', 'lastexec', 'magic', 'selected']);
     expect(entries.map(({ name }) => name)).toContain('2');
-    expect((await world.client.readdirplus(await node(2))).status).toBe(OK);
+    expect((await environment.client.readdirplus(await node(2))).status).toBe(OK);
   });
 
   test('/mfs has no other names, and nobody can create any', async () => {
-    for (const name of ['4', '02', 'other', '99999']) expect((await world.client.lookup(world.top, name)).status).toBe(NOENT);
-    expect((await world.client.mkdir(world.top, 'x', {})).status).toBe(PERM);
-    expect((await world.client.rmdir(world.top, '2')).status).not.toBe(OK);
+    for (const name of ['4', '02', 'other', '99999']) expect((await environment.client.lookup(environment.top, name)).status).toBe(NOENT);
+    expect((await environment.client.mkdir(environment.top, 'x', {})).status).toBe(PERM);
+    expect((await environment.client.rmdir(environment.top, '2')).status).not.toBe(OK);
   });
 
-  test('/mfs takes no room on any disk', async () => {
-    expect((await world.client.fsstat(world.top)).numbers.slice(0, 3)).toEqual([0, 0, 0]);
-    expect((await world.client.fsstat(await node(2))).numbers[0]).toBeGreaterThan(0);
+  test('/mfs uses no disk space', async () => {
+    expect((await environment.client.fsstat(environment.top)).numbers.slice(0, 3)).toEqual([0, 0, 0]);
+    expect((await environment.client.fsstat(await node(2))).numbers[0]).toBeGreaterThan(0);
   });
 
   test('all of /mfs is one file system, in which no two objects have the same number', async () => {
     writeFileSync(there('f'), '');
-    writeFileSync(join(world.scratch, 'node1', 'f'), '');
-    const found = [world.top, await node(1), await node(2)];
-    for (const directory of found.slice(1)) found.push((await world.client.lookup(directory, 'f')).handle ?? world.top);
-    const attributes = await Promise.all(found.map(async (handle) => (await world.client.getattr(handle)).attributes));
+    writeFileSync(join(environment.scratch, 'node1', 'f'), '');
+    const found = [environment.top, await node(1), await node(2)];
+    for (const directory of found.slice(1)) found.push((await environment.client.lookup(directory, 'f')).handle ?? environment.top);
+    const attributes = await Promise.all(found.map(async (handle) => (await environment.client.getattr(handle)).attributes));
     expect(new Set(attributes.map((each) => each?.fsid.join())).size).toBe(1);
     expect(new Set(attributes.map((each) => each?.id)).size).toBe(5);
-    const listed = (await world.client.readdir(found[2] ?? world.top)).entries.find(({ name }) => name === 'f');
+    const listed = (await environment.client.readdir(found[2] ?? environment.top)).entries.find(({ name }) => name === 'f');
     expect(listed?.id).toBe(attributes[4]?.id);
   });
 });
@@ -121,145 +121,145 @@ describe('/mfs', () => {
 describe('the files of another node', () => {
   test('files of another node can be read and written, and both nodes see changes at once', async () => {
     const root = await node(2);
-    const made = await world.client.create(root, 'f', { mode: 0o640 });
+    const made = await environment.client.create(root, 'f', { mode: 0o640 });
     expect(made.status).toBe(OK);
     const file = made.handle ?? root;
-    expect((await world.client.write(file, 0, Buffer.from('from node 1'), 2)).status).toBe(OK);
+    expect((await environment.client.write(file, 0, Buffer.from('from node 1'), 2)).status).toBe(OK);
     expect(readFileSync(there('f'), 'utf8')).toBe('from node 1');
     writeFileSync(there('f'), 'from node 2, longer');
-    const { data, count } = await world.client.read(file, 0, 100);
+    const { data, count } = await environment.client.read(file, 0, 100);
     expect(data?.subarray(0, count).toString()).toBe('from node 2, longer');
-    expect((await world.client.getattr(file)).attributes?.size).toBe(19);
-    expect((await world.client.remove(root, 'f')).status).toBe(OK);
+    expect((await environment.client.getattr(file)).attributes?.size).toBe(19);
+    expect((await environment.client.remove(root, 'f')).status).toBe(OK);
     expect(readdirSync(there())).toEqual([]);
   });
 
-  test('files of another node are read in large pieces', async () => {
+  test('files of another node are read in large chunks', async () => {
     const bytes = Buffer.alloc(300_000, 'farm');
     writeFileSync(there('large'), bytes);
-    const { handle } = await world.client.lookup(await node(2), 'large');
-    const { data, count } = await world.client.read(handle ?? world.top, 0, 1024 * 1024);
+    const { handle } = await environment.client.lookup(await node(2), 'large');
+    const { data, count } = await environment.client.read(handle ?? environment.top, 0, 1024 * 1024);
     expect(data?.subarray(0, count).equals(bytes)).toBe(true);
   });
 
   test('a file cannot be renamed or linked to another node', async () => {
     writeFileSync(there('f'), '');
     const [one, two] = [await node(1), await node(2)];
-    const { handle } = await world.client.lookup(two, 'f');
-    expect((await world.client.rename(two, 'f', one, 'f')).status).toBe(XDEV);
-    expect((await world.client.rename(two, 'f', world.top, 'f')).status).toBe(XDEV);
-    expect((await world.client.link(handle ?? two, one, 'f')).status).toBe(XDEV);
+    const { handle } = await environment.client.lookup(two, 'f');
+    expect((await environment.client.rename(two, 'f', one, 'f')).status).toBe(XDEV);
+    expect((await environment.client.rename(two, 'f', environment.top, 'f')).status).toBe(XDEV);
+    expect((await environment.client.link(handle ?? two, one, 'f')).status).toBe(XDEV);
     expect(readdirSync(there())).toEqual(['f']);
   });
 
   test('file handles stay valid when the agent of their node is restarted', async () => {
     mkdirSync(there('d'));
     writeFileSync(there('d', 'f'), 'the same');
-    const directory = (await world.client.lookup(await node(2), 'd')).handle ?? world.top;
-    const file = (await world.client.lookup(directory, 'f')).handle ?? world.top;
-    await world.services.pop()?.close();
-    world.network.cut();
+    const directory = (await environment.client.lookup(await node(2), 'd')).handle ?? environment.top;
+    const file = (await environment.client.lookup(directory, 'f')).handle ?? environment.top;
+    await environment.services.pop()?.close();
+    environment.network.cut();
     rmSync(there('d', 'f'));
     writeFileSync(there('d', 'f'), 'another');
-    world.services.push(await world.start(2));
-    expect((await world.client.getattr(directory)).status).toBe(OK);
-    expect((await world.client.read(file, 0, 10)).status).toBe(STALE);
+    environment.services.push(await environment.start(2));
+    expect((await environment.client.getattr(directory)).status).toBe(OK);
+    expect((await environment.client.read(file, 0, 10)).status).toBe(STALE);
   });
 
-  test('file handles are stale after their node was rebooted, because its numbers begin anew', async () => {
+  test('file handles are stale after their node reboots, because numbering restarts', async () => {
     writeFileSync(there('f'), '');
-    const file = (await world.client.lookup(await node(2), 'f')).handle ?? world.top;
-    await world.services.pop()?.close();
-    world.network.cut();
-    rmSync(join(world.scratch, 'numbers2'), { recursive: true });
-    world.services.push(await world.start(2));
-    expect((await world.client.getattr(file)).status).toBe(STALE);
-    expect((await world.client.lookup(await node(2), 'f')).status).toBe(OK);
+    const file = (await environment.client.lookup(await node(2), 'f')).handle ?? environment.top;
+    await environment.services.pop()?.close();
+    environment.network.cut();
+    rmSync(join(environment.scratch, 'numbers2'), { recursive: true });
+    environment.services.push(await environment.start(2));
+    expect((await environment.client.getattr(file)).status).toBe(STALE);
+    expect((await environment.client.lookup(await node(2), 'f')).status).toBe(OK);
   });
 });
 
 describe('a node that does not answer', () => {
   test('a node with nomfs refuses all calls at once, until nomfs is taken back', async () => {
     const root = await node(2);
-    world.nomfs.add(2);
-    expect((await world.client.lookup(world.top, '2')).status).toBe(ACCES);
-    expect((await world.client.getattr(root)).status).toBe(ACCES);
-    expect((await world.client.mkdir(root, 'd', {})).status).toBe(ACCES);
-    world.nomfs.delete(2);
-    expect((await world.client.getattr(root)).status).toBe(OK);
+    environment.nomfs.add(2);
+    expect((await environment.client.lookup(environment.top, '2')).status).toBe(ACCES);
+    expect((await environment.client.getattr(root)).status).toBe(ACCES);
+    expect((await environment.client.mkdir(root, 'd', {})).status).toBe(ACCES);
+    environment.nomfs.delete(2);
+    expect((await environment.client.getattr(root)).status).toBe(OK);
   });
 
   test('a node with nomfs still serves the roots of its jobs, by handles that are valid only there', async () => {
     writeFileSync(there('f'), 'mine');
-    world.nomfs.add(2);
-    const mounted = await world.client.mount('/root/2');
-    const { handle } = await world.client.lookup(mounted.handle ?? world.top, 'f');
-    expect((await world.client.read(handle ?? world.top, 0, 10)).status).toBe(OK);
-    expect((await world.client.mount('/root/9')).status).toBe(NOENT);
-    expect((await world.client.mount('/etc')).status).toBe(ACCES);
+    environment.nomfs.add(2);
+    const mounted = await environment.client.mount('/root/2');
+    const { handle } = await environment.client.lookup(mounted.handle ?? environment.top, 'f');
+    expect((await environment.client.read(handle ?? environment.top, 0, 10)).status).toBe(OK);
+    expect((await environment.client.mount('/root/9')).status).toBe(NOENT);
+    expect((await environment.client.mount('/etc')).status).toBe(ACCES);
   });
 
   test('files of a node that is down fail with EIO at once', async () => {
-    expect((await world.client.lookup(world.top, '3')).status).toBe(IO);
+    expect((await environment.client.lookup(environment.top, '3')).status).toBe(IO);
     const root = await node(2);
-    world.down.add(2);
-    expect((await world.client.getattr(root)).status).toBe(IO);
-    world.down.delete(2);
-    expect((await world.client.getattr(root)).status).toBe(OK);
+    environment.down.add(2);
+    expect((await environment.client.getattr(root)).status).toBe(IO);
+    environment.down.delete(2);
+    expect((await environment.client.getattr(root)).status).toBe(OK);
   });
 
   test('files of a node whose agent has ended fail with EIO after a limited time, while other nodes answer', async () => {
     const root = await node(2);
-    await world.services.pop()?.close();
-    world.network.fail(2);
-    expect((await world.client.getattr(root)).status).toBe(IO);
-    expect((await world.client.getattr(await node(1))).status).toBe(OK);
+    await environment.services.pop()?.close();
+    environment.network.fail(2);
+    expect((await environment.client.getattr(root)).status).toBe(IO);
+    expect((await environment.client.getattr(await node(1))).status).toBe(OK);
   });
 
   test('jobs wait for their home although it seems to be down, because its agent may be restarting', async () => {
-    const root = (await world.client.mount('/root/2')).handle ?? world.top;
-    await world.services.pop()?.close();
-    world.network.fail(2);
-    world.down.add(2);
-    const asked = world.client.getattr(root);
-    expect((await world.client.lookup(world.top, '2')).status).toBe(IO);
-    world.services.push(await world.start(2));
-    world.network.heal(2);
+    const root = (await environment.client.mount('/root/2')).handle ?? environment.top;
+    await environment.services.pop()?.close();
+    environment.network.fail(2);
+    environment.down.add(2);
+    const asked = environment.client.getattr(root);
+    expect((await environment.client.lookup(environment.top, '2')).status).toBe(IO);
+    environment.services.push(await environment.start(2));
+    environment.network.heal(2);
     expect((await asked).status).toBe(OK);
   });
 
   test('few calls wait for a silent node; the kernel repeats the others later, and other nodes are served', async () => {
     const one = await node(1);
-    const root = (await world.client.mount('/root/2')).handle ?? world.top;
-    world.network.fail(2);
-    const asked = Array.from({ length: 100 }, async () => (await world.client.getattr(root)).status);
-    expect((await world.client.getattr(one)).status).toBe(OK);
-    world.network.heal(2);
+    const root = (await environment.client.mount('/root/2')).handle ?? environment.top;
+    environment.network.fail(2);
+    const asked = Array.from({ length: 100 }, async () => (await environment.client.getattr(root)).status);
+    expect((await environment.client.getattr(one)).status).toBe(OK);
+    environment.network.heal(2);
     const statuses = await Promise.all(asked);
     expect([OK, JUKEBOX].map((status) => statuses.filter((each) => each === status).length)).toEqual([8, 92]);
   });
 
-  test('calls that wait when this agent ends are not refused, so that the kernel repeats them to the next agent', async () => {
+  test('calls pending at shutdown get no error, so that the kernel retries them with the next agent', async () => {
     const one = await node(1);
-    const root = (await world.client.mount('/root/2')).handle ?? world.top;
-    world.network.fail(2);
-    const asked = expect(world.client.getattr(root)).rejects.toThrow('connection closed');
-    await world.client.getattr(one); // so the other has arrived, too
-    await world.services[0]?.close();
+    const root = (await environment.client.mount('/root/2')).handle ?? environment.top;
+    environment.network.fail(2);
+    const asked = expect(environment.client.getattr(root)).rejects.toThrow('connection closed');
+    await environment.client.getattr(one); // so the other has arrived, too
+    await environment.services[0]?.close();
     await asked;
   });
 
   test('a call whose connection broke is sent again', async () => {
     const root = await node(2);
-    world.network.cut();
-    const made = world.client.mkdir(root, 'd', {});
+    environment.network.cut();
+    const made = environment.client.mkdir(root, 'd', {});
     expect((await made).status).toBe(OK);
   });
 });
 
 describe('mounts of a node', () => {
   const open = async (mountinfo: string) => {
-    const files = openLocalFiles({ node: 5, top: join(world.scratch, 'node2'), state: join(world.scratch, 'numbers5'), mountinfo: () => mountinfo }, silentLog);
+    const files = openLocalFiles({ node: 5, top: join(environment.scratch, 'node2'), state: join(environment.scratch, 'numbers5'), mountinfo: () => mountinfo }, silentLog);
     const client = new Nfs3Client((message) => files.answer(ipv4('127.0.0.1'), message), me);
     return { files, client, root: (await files.root(false)).subarray(0, 24) };
   };
@@ -308,7 +308,7 @@ describe('mounts of a node', () => {
   });
 });
 
-test('an owner has room for every node and mount', () => {
+test('the owner field can encode every node and mount', () => {
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 65_535 }), fc.integer({ min: 0, max: 32_767 }), fc.boolean(), (of, mount, away) => {
       expect(ownerOf(ownerNumber({ node: of, mount, away }))).toEqual({ node: of, mount, away });
@@ -349,19 +349,19 @@ describe('random trees', () => {
   }
 
   async function remote(handle: Buffer, name = ''): Promise<string[]> {
-    const { attributes } = await world.client.getattr(handle);
-    if (attributes?.kind === 5) return [`${name} -> ${(await world.client.readlink(handle)).target}`];
+    const { attributes } = await environment.client.getattr(handle);
+    if (attributes?.kind === 5) return [`${name} -> ${(await environment.client.readlink(handle)).target}`];
     if (attributes?.kind === 1) {
-      const { data, count } = await world.client.read(handle, 0, 1000);
+      const { data, count } = await environment.client.read(handle, 0, 1000);
       return [`${name} ${attributes.links} ${data?.subarray(0, count).toString()}`];
     }
-    const { entries } = await world.client.readdir(handle);
+    const { entries } = await environment.client.readdir(handle);
     const lines = [`${name}/`];
     for (const child of entries
       .map((entry) => entry.name)
       .filter((each) => !each.startsWith('.'))
       .sort()) {
-      const found = await world.client.lookup(handle, child);
+      const found = await environment.client.lookup(handle, child);
       lines.push(...(await remote(found.handle ?? handle, `${name}/${child}`)));
     }
     return lines;
@@ -370,12 +370,12 @@ describe('random trees', () => {
   async function walk(root: Buffer, path: string): Promise<{ directory: Buffer; name: string }> {
     const parts = path.split('/');
     let directory = root;
-    for (const part of parts.slice(0, -1)) directory = (await world.client.lookup(directory, part)).handle ?? Buffer.alloc(24);
+    for (const part of parts.slice(0, -1)) directory = (await environment.client.lookup(directory, part)).handle ?? Buffer.alloc(24);
     return { directory, name: parts.at(-1) ?? '' };
   }
 
   async function applyTwo(root: Buffer, how: 'rename' | 'link', from: { directory: Buffer; name: string }, second: string): Promise<void> {
-    const { client } = world;
+    const { client } = environment;
     const to = await walk(root, second);
     if (how === 'rename') await client.rename(from.directory, from.name, to.directory, to.name);
     else {
@@ -385,7 +385,7 @@ describe('random trees', () => {
   }
 
   async function apply(root: Buffer, [how, path, second]: Change): Promise<void> {
-    const { client } = world;
+    const { client } = environment;
     const place = await walk(root, path);
     const { directory, name } = place;
     if (how === 'mkdir') await client.mkdir(directory, name, { mode: 0o755 });

@@ -25,7 +25,7 @@ afterEach(() => rmSync(place, { recursive: true }));
 const start = (program: string, ...args: readonly string[]): string =>
   execFileSync(join(place, program), args, { encoding: 'utf8' }).trim().replaceAll(`${place}/`, '');
 const addSnapshot = (): void => writeFileSync(join(place, 'agent.snapshot'), '');
-/** Does what the agent does when it has begun from the snapshot. */
+/** Simulates a successful agent start from the snapshot. */
 const begin = (): void => renameSync(join(place, 'run/snapshot-tried'), join(place, 'run/snapshot-works'));
 
 test('a node without a snapshot starts the plain programs', () => {
@@ -35,7 +35,7 @@ test('a node without a snapshot starts the plain programs', () => {
   expect(existsSync(join(place, 'run/snapshot-tried'))).toBe(false);
 });
 
-test('an agent that follows another one goes before the jobs at once, and the first one leaves the processor to the boot', () => {
+test('a restarted agent gets priority over jobs at once, while the first yields the CPU to the boot', () => {
   writeFileSync(join(place, 'autogroup'), '0\n');
   start('start', 'service');
   expect(readFileSync(join(place, 'autogroup'), 'utf8')).toBe('0\n');
@@ -47,7 +47,7 @@ test('an agent that follows another one goes before the jobs at once, and the fi
 describe('a node with a snapshot', () => {
   beforeEach(addSnapshot);
 
-  test('starts everything from it when its agent has begun from it', () => {
+  test('uses it for everything once the agent has started from it', () => {
     expect(start('mps')).toBe('farm-tools.mjs mps');
     expect(start('start', 'service')).toBe(`${flags} --snapshot-blob agent.snapshot farm-agent.mjs`);
     expect(start('mps')).toBe('farm-tools.mjs mps');
@@ -57,13 +57,13 @@ describe('a node with a snapshot', () => {
     expect(start('start', 'service')).toBe(`${flags} --snapshot-blob agent.snapshot farm-agent.mjs`);
   });
 
-  test('starts the plain programs after an agent that never began from it', () => {
+  test('falls back to the plain programs if the agent failed to start from it', () => {
     start('start', 'service');
     expect(start('start', 'service')).toBe(`${flags} farm-agent.mjs`);
     expect(start('mps')).toBe('farm-tools.mjs mps');
   });
 
-  test('starts the plain agent if it cannot mark the try', () => {
+  test('starts the plain agent if it cannot record the attempt', () => {
     rmSync(join(place, 'run'), { recursive: true });
     expect(start('start', 'service')).toBe(`${flags} farm-agent.mjs`);
   });

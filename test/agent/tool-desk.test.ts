@@ -1,18 +1,18 @@
-// The quick tools, as a user starts them: the real script /usr/lib/farm/start asks an agent, and gets what the tool's own program would say.
+// Tests tools run inside the agent through the real /usr/lib/farm/start. Output must match the standalone programs.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { openDesk, quickTools } from '../../src/agent/tools/desk.ts';
+import { startToolServer, quickTools } from '../../src/agent/tools/tool-server.ts';
 import { hpcJob } from '../support/hpc-cluster.ts';
-import { type ToolWorld, toolWorld } from '../support/hpc-tools.ts';
+import { type ToolWorld, toolEnvironment } from '../support/hpc-tools.ts';
 
 const script = readFileSync(new URL('../../templates/root/usr/lib/farm/start', import.meta.url), 'utf8');
 const isRoot = process.getuid?.() === 0;
 let place: string;
-let world: ToolWorld;
+let environment: ToolWorld;
 let close: () => void;
 let events: string[];
 
@@ -21,8 +21,8 @@ beforeEach(() => {
   chmodSync(place, 0o755);
   writeFileSync(join(place, 'start'), script.replaceAll('/run/farm-agent', place).replaceAll('/usr/bin/node', 'echo node'), { mode: 0o755 });
   for (const name of [...Object.keys(quickTools), 'mtop']) symlinkSync('start', join(place, name));
-  [world, events] = [toolWorld(), []];
-  close = openDesk(world.tree, (_level, event) => void events.push(event), join(place, 'tools'));
+  [environment, events] = [toolEnvironment(), []];
+  close = startToolServer(environment.tree, (_level, event) => void events.push(event), join(place, 'tools'));
 });
 afterEach(() => {
   close();
@@ -49,9 +49,9 @@ test.each([
   ['mps', '9999999999'],
 ])('the agent answers as the program does: %j %j %j', async (name, ...args) => {
   const { run } = quickTools[name] ?? expect.unreachable();
-  const own = await world.run(run, ...args);
-  const complaint = own.complaint === '' ? '' : `${name}: ${own.complaint}`;
-  expect(await start([name, ...args].map((word) => `'${word}'`).join(' ')).ended).toEqual({ ...own, complaint });
+  const own = await environment.run(run, ...args);
+  const errorText = own.complaint === '' ? '' : `${name}: ${own.complaint}`;
+  expect(await start([name, ...args].map((word) => `'${word}'`).join(' ')).ended).toEqual({ ...own, complaint: errorText });
   expect(readdirSync(join(place, 'tools'))).toEqual(['agent']);
 });
 
@@ -60,13 +60,13 @@ test('mps lists the processes of its user, also to a reader that stops early', a
   expect(await start('{ sleep 0.2; mps ax; echo $? >&2; } | true').ended).toMatchObject({ complaint: '0\n' });
 });
 
-test.runIf(isRoot)('a tool has the rights of its user', async () => {
+test.runIf(isRoot)('a tool has the permissions of its user', async () => {
   expect(await start('mosctl stay', 1000).ended).toMatchObject({ status: 2, complaint: expect.stringContaining('only root may write /hpc/admin/stay') });
   expect((await start('mosctl status; mosctl stay; mosctl status').ended).out).toBe('up\nup stay\n');
 });
 
-test.runIf(isRoot)('a tool that waits ends with 1 at Ctrl-C, and with 2 when the agent ends', async () => {
-  Object.assign(world.cluster, { bring() {}, abroad: () => 1 });
+test.runIf(isRoot)('a waiting tool exits with 1 on Ctrl-C, and with 2 when the agent stops', async () => {
+  Object.assign(environment.cluster, { bring() {}, abroad: () => 1 });
   const [interrupted, left] = [start('exec mosctl bring'), start('exec mosctl bring')];
   await expect.poll(() => [interrupted, left].map(({ said }) => said.out.split('\n')[0])).toEqual(['1 job is abroad', '1 job is abroad']);
   interrupted.child.kill('SIGINT');
@@ -75,7 +75,7 @@ test.runIf(isRoot)('a tool that waits ends with 1 at Ctrl-C, and with 2 when the
   expect(await left.ended).toMatchObject({ status: 2, complaint: expect.stringContaining('the agent of this node has ended') });
 });
 
-test('Node.js runs the other tools, those for another /hpc, and all where the agent is not to be seen', async () => {
+test('Node.js runs the other tools, those for another /hpc, and all if the agent is unreachable', async () => {
   expect((await start('mtop; FARM_HPC=/mnt why 1; sh ./why 2').ended).out).toMatch(
     /^node .*farm-tools.mjs mtop\nnode .*farm-tools.mjs why 1\nnode .*farm-tools.mjs why 2\n$/,
   );
@@ -84,7 +84,7 @@ test('Node.js runs the other tools, those for another /hpc, and all where the ag
 });
 
 test('Node.js takes over from a user who has many tools waiting, and for a very long list of processes', async () => {
-  Object.assign(world.cluster, { jobs: () => [hpcJob(77, { uid: process.getuid?.() ?? 0, asked: 'moving' })], send() {} });
+  Object.assign(environment.cluster, { jobs: () => [hpcJob(77, { uid: process.getuid?.() ?? 0, asked: 'moving' })], send() {} });
   const waiting = Array.from({ length: 9 }, () => start('exec migrate 77 2'));
   expect((await Promise.race(waiting.map(({ ended }) => ended))).out).toMatch(/^node .*farm-tools.mjs migrate 77 2\n$/);
   for (const { child } of waiting) child.kill();
@@ -100,5 +100,5 @@ test('a directory with directories in it is put aside, and not walked', async ()
 test('files that no tool has written are removed, and nothing is run', async () => {
   await start(String.raw`printf 'mosctl\0stay\0\n' > tools/${process.pid}; mkdir tools/1; ln -s /etc/passwd tools/2; : > tools/4194303`).ended;
   await expect.poll(() => readdirSync(join(place, 'tools'))).toEqual(['agent']);
-  expect([events, world.cluster.self().flags.stay]).toEqual([Array(4).fill('tool.refused'), false]);
+  expect([events, environment.cluster.self().flags.stay]).toEqual([Array(4).fill('tool.refused'), false]);
 });

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { tellNoJobs } from '../../src/agent/jobs/home/no-jobs.ts';
+import { writeNoJobsReason } from '../../src/agent/jobs/home/no-jobs.ts';
 import { FarmError } from '../../src/base/errors.ts';
 
 let place: string;
@@ -39,8 +39,8 @@ describe('mosrun', () => {
     return `${stderr}status ${status}`;
   };
 
-  test('says why the agent takes no jobs, in its words', () => {
-    tellNoJobs(
+  test('prints the agent’s reason for refusing jobs', () => {
+    writeNoJobsReason(
       new FarmError('migration.absent', 'criu does not run on this node: criu ended with 1:\n  no such kernel', 'packages: [criu]'),
       join(place, 'no-jobs'),
     );

@@ -1,4 +1,4 @@
-// Tests the output, complaints and exit status of the tools, and their effects on /hpc. Goldens in test/golden/tools.txt.
+// Tests the tools' stdout, stderr, exit status and effects on /hpc. Golden file: test/golden/tools.txt.
 import { readFileSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
@@ -6,27 +6,27 @@ import { allNodes, openHpc } from '../../src/agent/tools/hpc.ts';
 import { migrate } from '../../src/agent/tools/migrate.ts';
 import { mosctl } from '../../src/agent/tools/mosctl.ts';
 import { mosmon, viewOf } from '../../src/agent/tools/mosmon.ts';
-import { mps, table } from '../../src/agent/tools/mps.ts';
+import { mps, formatProcessTable } from '../../src/agent/tools/mps.ts';
 import { withNodes } from '../../src/agent/tools/mtop.ts';
 import { setpe } from '../../src/agent/tools/setpe.ts';
 import { showmap } from '../../src/agent/tools/showmap.ts';
 import type { Tool } from '../../src/agent/tools/tool.ts';
 import { hpcNode } from '../support/hpc-cluster.ts';
-import { local, type ToolWorld, toolWorld } from '../support/hpc-tools.ts';
+import { local, type ToolWorld, toolEnvironment } from '../support/hpc-tools.ts';
 
 const goldenPath = new URL('../golden/tools.txt', import.meta.url);
 const tools: Readonly<Record<string, Tool>> = { setpe, showmap, mosctl, mosmon, migrate };
 
-let world: ToolWorld;
+let environment: ToolWorld;
 beforeEach(() => {
-  world = toolWorld();
+  environment = toolEnvironment();
 });
 
-/** A line as typed, and all that comes of it. */
-async function session(line: string, at: ToolWorld = world): Promise<string> {
+/** Runs a command line and returns the transcript. */
+async function session(line: string, at: ToolWorld = environment): Promise<string> {
   const [name = '', ...args] = line.split(' ');
-  const { status, out, complaint } = await at.run(tools[name]!, ...args);
-  return `$ ${line}\n${out}${complaint}${status === 0 ? '' : `status ${status}\n`}`;
+  const { status, out, complaint: errorText } = await at.run(tools[name]!, ...args);
+  return `$ ${line}\n${out}${errorText}${status === 0 ? '' : `status ${status}\n`}`;
 }
 
 const goodMap = '# ours\n1 10.11.0.11 1\n2 10.11.0.12 2\n';
@@ -85,7 +85,7 @@ const lines: readonly string[] = [
 ];
 
 function described(): ToolWorld {
-  const made = toolWorld();
+  const made = toolEnvironment();
   made.files.set('/etc/openmosix.map', goodMap);
   made.files.set('/etc/wrong.map', '1 10.11.0.11\n');
   made.files.set('/etc/others.map', '4 10.11.0.14 2\n');
@@ -108,64 +108,64 @@ describe('setpe', () => {
       ['-w', '/etc/openmosix.map'],
       ['-W', '-'],
     ] as const) {
-      world = toolWorld();
-      world.files.set(file, goodMap);
-      expect(await world.run(setpe, option, '-f', file)).toEqual({ status: 0, out: '', complaint: '' });
-      expect(world.cluster.text).toBe('1 10.11.0.11 3\n');
+      environment = toolEnvironment();
+      environment.files.set(file, goodMap);
+      expect(await environment.run(setpe, option, '-f', file)).toEqual({ status: 0, out: '', complaint: '' });
+      expect(environment.cluster.text).toBe('1 10.11.0.11 3\n');
     }
   });
 
-  test('takes a value in the same word, and letters together', async () => {
-    world.files.set('/etc/mosix.map', goodMap);
-    expect(await world.run(setpe, '-wp1', '-f/etc/mosix.map')).toEqual({ status: 0, out: '', complaint: '' });
-    expect(world.cluster.text).toBe('1 10.11.0.11 3\n');
+  test('accepts attached values and combined flags', async () => {
+    environment.files.set('/etc/mosix.map', goodMap);
+    expect(await environment.run(setpe, '-wp1', '-f/etc/mosix.map')).toEqual({ status: 0, out: '', complaint: '' });
+    expect(environment.cluster.text).toBe('1 10.11.0.11 3\n');
   });
 
   test('-c changes nothing', async () => {
-    const before = world.cluster.text;
-    world.files.set('-', goodMap);
-    expect((await world.run(setpe, '-w', '-c')).status).toBe(0);
-    expect(world.cluster.text).toBe(before);
+    const before = environment.cluster.text;
+    environment.files.set('-', goodMap);
+    expect((await environment.run(setpe, '-w', '-c')).status).toBe(0);
+    expect(environment.cluster.text).toBe(before);
   });
 
   test('-r -f writes a table that -w takes again', async () => {
-    await world.run(setpe, '-r', '-f', '/tmp/map');
-    expect(world.files.get('/tmp/map')).toBe(world.cluster.text);
-    expect((await world.run(setpe, '-w', '-f', '/tmp/map')).status).toBe(0);
+    await environment.run(setpe, '-r', '-f', '/tmp/map');
+    expect(environment.files.get('/tmp/map')).toBe(environment.cluster.text);
+    expect((await environment.run(setpe, '-w', '-f', '/tmp/map')).status).toBe(0);
   });
 
   test('-off takes the map away, -g sets the gateways, alone or with a table', async () => {
-    await world.run(setpe, '-g', '2');
-    expect(world.cluster.gatewayCount).toBe(2);
-    world.files.set('-', goodMap);
-    await world.run(setpe, '-w', '-g', '1');
-    expect([world.cluster.gatewayCount, world.cluster.text]).toEqual([1, '1 10.11.0.11 3\n']);
-    expect((await world.run(setpe, '-off')).status).toBe(0);
-    expect(world.cluster.text).toBe('');
-    expect((await world.run(mosctl, 'whois')).complaint).toContain('this node is not configured');
+    await environment.run(setpe, '-g', '2');
+    expect(environment.cluster.gatewayCount).toBe(2);
+    environment.files.set('-', goodMap);
+    await environment.run(setpe, '-w', '-g', '1');
+    expect([environment.cluster.gatewayCount, environment.cluster.text]).toEqual([1, '1 10.11.0.11 3\n']);
+    expect((await environment.run(setpe, '-off')).status).toBe(0);
+    expect(environment.cluster.text).toBe('');
+    expect((await environment.run(mosctl, 'whois')).complaint).toContain('this node is not configured');
   });
 
   test('finds this machine by its interfaces where /etc/hosts has its name on the line of 127.0.0.1, and says so', async () => {
-    world.files.set('/etc/hosts', '127.0.0.1 localhost n1\n');
-    world.files.set('-', goodMap);
-    const said = await world.run(setpe, '-w');
+    environment.files.set('/etc/hosts', '127.0.0.1 localhost n1\n');
+    environment.files.set('-', goodMap);
+    const said = await environment.run(setpe, '-w');
     expect(said).toEqual({ status: 0, out: '', complaint: 'setpe: note: n1 is 127.0.0.1 in /etc/hosts; took 10.11.0.11 of an interface instead\n' });
-    expect(world.cluster.text).toBe('1 10.11.0.11 3\n');
+    expect(environment.cluster.text).toBe('1 10.11.0.11 3\n');
   });
 
-  test("prints openMosix's message if the table has none of the machine's addresses, with the interfaces and a remedy", async () => {
-    world.files.set('/etc/hosts', '127.0.1.1 n1\n');
-    world.addresses = [local('lo', '127.0.0.1'), local('eth0', '192.168.1.5'), local('eth1', '10.9.0.5')];
-    world.files.set('-', goodMap);
-    expect((await world.run(setpe, '-w')).complaint).toBe(
+  test("prints openMosix's message, the interfaces and a hint if the table has no local address", async () => {
+    environment.files.set('/etc/hosts', '127.0.1.1 n1\n');
+    environment.addresses = [local('lo', '127.0.0.1'), local('eth0', '192.168.1.5'), local('eth1', '10.9.0.5')];
+    environment.files.set('-', goodMap);
+    expect((await environment.run(setpe, '-w')).complaint).toBe(
       'the supplied table is well-formed, but my IP address (127.0.1.1) is not there; this machine has: lo 127.0.0.1, eth0 192.168.1.5, eth1 10.9.0.5\n' +
         '  In /etc/hosts, move n1 from the line of 127.0.1.1 to one with its network address, or add a line to the table: "ID ADDRESS 1"\n',
     );
   });
 
   test('warns of entries that are allowed but probably wrong', async () => {
-    world.files.set('-', `${goodMap}9 127.0.0.1 1\n`);
-    expect((await world.run(setpe, '-c')).complaint).toBe('setpe: warning: standard input line 4: 127.0.0.1 can be reached from its own machine only\n');
+    environment.files.set('-', `${goodMap}9 127.0.0.1 1\n`);
+    expect((await environment.run(setpe, '-c')).complaint).toBe('setpe: warning: standard input line 4: 127.0.0.1 can be reached from its own machine only\n');
   });
 });
 
@@ -182,19 +182,19 @@ describe('mosctl', () => {
     ['noquiet', 'quiet', false],
     ['nomfs', 'nomfs', true],
     ['mfs', 'nomfs', false],
-  ] as const)('%s makes %s %s, and says nothing', async (command, flag, on) => {
-    world.cluster.setFlag(flag, !on);
-    expect(await world.run(mosctl, command)).toEqual({ status: 0, out: '', complaint: '' });
-    expect(world.cluster.self().flags[flag]).toBe(on);
+  ] as const)('%s sets %s to %s silently', async (command, flag, on) => {
+    environment.cluster.setFlag(flag, !on);
+    expect(await environment.run(mosctl, command)).toEqual({ status: 0, out: '', complaint: '' });
+    expect(environment.cluster.self().flags[flag]).toBe(on);
   });
 
   test('setspeed sets the speed that the cluster sees', async () => {
-    expect((await world.run(mosctl, 'setspeed', '00500')).status).toBe(0);
+    expect((await environment.run(mosctl, 'setspeed', '00500')).status).toBe(0);
     expect(await session('mosctl getspeed')).toBe('$ mosctl getspeed\n500\n');
   });
 
   test('expel waits until the last guest has gone', async () => {
-    let guests = 12; // one goes each time that somebody looks
+    let guests = 12; // one guest leaves per poll
     let asked = false;
     const expel = () => {
       asked = true;
@@ -203,30 +203,30 @@ describe('mosctl', () => {
       if (asked && guests > 0) guests -= 1;
       return { ...hpcNode(1), guests };
     };
-    Object.assign(world.cluster, { expel, self });
-    world.patience = 20;
-    const { status, out } = await world.run(mosctl, 'expel');
+    Object.assign(environment.cluster, { expel, self });
+    environment.timeoutMs = 20;
+    const { status, out } = await environment.run(mosctl, 'expel');
     expect([asked, guests, status]).toEqual([true, 0, 0]);
     expect(out).toMatch(/^\d+ guests are leaving\n/);
   });
 
-  test('expel ends with 1 if it is interrupted', async () => {
-    Object.assign(world.cluster, { expel: () => {} });
-    world.cluster.change(1, { guests: 1 });
-    world.patience = 2; // pauses
-    expect((await world.run(mosctl, 'expel')).status).toBe(1);
+  test('expel exits with 1 if interrupted', async () => {
+    Object.assign(environment.cluster, { expel: () => {} });
+    environment.cluster.change(1, { guests: 1 });
+    environment.timeoutMs = 2; // pauses
+    expect((await environment.run(mosctl, 'expel')).status).toBe(1);
   });
 
-  test('ends with a sentence for any arguments', async () => {
+  test('exits with a message for arbitrary arguments', async () => {
     const word = fc.oneof(
       fc.constantFrom('status', 'getload', 'whois', 'setspeed', 'isup', '1', '0', '10.11.0.12', '__proto__', 'constructor', ''),
       fc.string({ maxLength: 8 }),
     );
     await fc.assert(
       fc.asyncProperty(fc.array(word, { maxLength: 3 }), async (words) => {
-        const { status, out, complaint } = await world.run(mosctl, ...words);
+        const { status, out, complaint: errorText } = await environment.run(mosctl, ...words);
         expect([0, 1, 2]).toContain(status);
-        expect(status === 2 ? complaint : out + String(status)).not.toBe('');
+        expect(status === 2 ? errorText : out + String(status)).not.toBe('');
       }),
       { numRuns: 200 },
     );
@@ -239,7 +239,7 @@ describe('mosmon', () => {
     expect(viewOf(['-V', '-m'], () => 0)).toMatchObject({ layout: 'tight', metric: 'memory' });
   });
 
-  test('begins at a node that is named, and refuses a name that no node has', async () => {
+  test('starts at the given node, and rejects an unknown name', async () => {
     expect(viewOf(['+n7'], (name) => (name === 'n7' ? 7 : 0))).toMatchObject({ from: 7 });
     expect(await session('mosmon +n2 -h')).toContain('usage: mosmon');
     expect(await session('mosmon +nowhere')).toMatch(/no node of the map is nowhere[\s\S]*status 2/);
@@ -251,42 +251,42 @@ describe('mps', () => {
   const ps = '    PID TTY      STAT     TIME COMMAND\n      1 ?        Ss   00:00:02 /sbin/init splash\n   4711 pts/0    R+   00:10:00 awk BEGIN{for(;;);}\n';
 
   test('adds the node to the columns of ps', () => {
-    expect(table(ps, atHome, undefined)).toBe(
+    expect(formatProcessTable(ps, atHome, undefined)).toBe(
       '    PID TTY      NODE STAT     TIME COMMAND\n' +
         '      1 ?           0 Ss   00:00:02 /sbin/init splash\n' +
         '   4711 pts/0       0 R+   00:10:00 awk BEGIN{for(;;);}\n',
     );
-    expect(table(ps, () => ({ node: -1, job: undefined }), undefined)).toContain('pts/0      -1 R+');
+    expect(formatProcessTable(ps, () => ({ node: -1, job: undefined }), undefined)).toContain('pts/0      -1 R+');
   });
 
   test('has the columns of migration with --ominfo', () => {
-    expect(table(ps, atHome, '--ominfo').split('\n').slice(0, 2)).toEqual([
+    expect(formatProcessTable(ps, atHome, '--ominfo').split('\n').slice(0, 2)).toEqual([
       '    PID NODE NMIGS LOCK CANTMOVE COMMAND',
       '      1    0     - -    -        /sbin/init splash',
     ]);
-    expect(table(ps, atHome, '--ominfol').split('\n')[1]).toBe('      1    0     - -    -        ?        /sbin/init splash');
+    expect(formatProcessTable(ps, atHome, '--ominfol').split('\n')[1]).toBe('      1    0     - -    -        ?        /sbin/init splash');
   });
 
   test('lists this process, and refuses what it does not know', async () => {
-    const { out } = await world.run(mps, String(process.pid));
+    const { out } = await environment.run(mps, String(process.pid));
     expect(out).toMatch(new RegExp(`^ *PID TTY +NODE STAT +TIME COMMAND\\n *${process.pid} \\S+ +0 `));
-    expect((await world.run(mps, '--forest')).status).toBe(2);
+    expect((await environment.run(mps, '--forest')).status).toBe(2);
   });
 
   test.each([['aux'], ['-aux'], ['-ef'], ['-A'], ['axl'], ['-eww'], ['u', String(process.pid)], ['-p', String(process.pid)], [`-fp${process.pid}`]])(
     'chooses as ps does with %s %s',
     async (...args) => {
-      const { status, out } = await world.run(mps, ...args);
+      const { status, out } = await environment.run(mps, ...args);
       expect(status).toBe(0);
       expect(out).toMatch(new RegExp(`^ *${process.pid} `, 'm'));
       expect(/^ *1 /m.test(out)).toBe(!args.join().includes(String(process.pid)));
     },
   );
 
-  test('ends with 1 if no process matches, and explains how to install ps only if it is missing', async () => {
-    expect(await world.run(mps, '4194304')).toEqual({ status: 1, out: '    PID TTY      NODE STAT     TIME COMMAND\n', complaint: '' });
+  test('exits with 1 if no process matches, and explains how to install ps only if it is missing', async () => {
+    expect(await environment.run(mps, '4194304')).toEqual({ status: 1, out: '    PID TTY      NODE STAT     TIME COMMAND\n', complaint: '' });
     vi.stubEnv('PATH', '/nowhere');
-    const said = await world.run(mps).finally(() => vi.unstubAllEnvs());
+    const said = await environment.run(mps).finally(() => vi.unstubAllEnvs());
     expect(said).toMatchObject({ status: 2, complaint: expect.stringContaining('apt-get install procps') });
   });
 });
@@ -315,7 +315,7 @@ describe('the files below /hpc/info', () => {
     return allNodes(openHpc('/hpc', { read: () => texts[Math.min(reads++, texts.length - 1)] ?? '', write: () => {} }));
   };
 
-  test('are read again if only a part was there', () => {
+  test('are reread if incomplete', () => {
     expect(nodesFrom(whole.slice(0, -20), whole.slice(0, 50), whole)).toEqual([hpcNode(1), never]);
   });
 

@@ -1,7 +1,7 @@
-// The words by which people choose a backup: days, times and ids.
+// Tests selecting a backup by date, time or id.
 import { expect, it } from 'vitest';
-import { fitting } from '../../src/backup/choose.ts';
-import { locationOf, resolvedHere } from '../../src/backup/repository.ts';
+import { backupMatcher } from '../../src/backup/choose.ts';
+import { locationOf, resolveLocation } from '../../src/backup/repository.ts';
 
 const backups = ['2026-12-19T23:59:59Z', '2026-12-20T09:00:00Z', '2026-12-20T09:00:30Z', '2026-12-21T00:00:00Z'].map((time, index) => ({
   id: `${index}`.repeat(64),
@@ -18,11 +18,11 @@ it.each([
   ['2026-12-18', -1],
   ['11111111', 1],
 ])('%s is the backup %i', (at, index) => {
-  expect(backups.findLastIndex(fitting(at))).toBe(index);
+  expect(backups.findLastIndex(backupMatcher(at))).toBe(index);
 });
 
 it.each(['yesterday', '2026-13-40', '123'])('%s is refused', (at) => {
-  expect(() => fitting(at)).toThrow(expect.objectContaining({ code: 'usage' }));
+  expect(() => backupMatcher(at)).toThrow(expect.objectContaining({ code: 'usage' }));
 });
 
 it.each([
@@ -35,14 +35,14 @@ it.each([
   ['local:/mnt/disk', 'local:/mnt/disk'],
   ['./nas:/lab', 'local:/srv/lab/nas:/lab'],
   ['rest:https://nas/lab', 'rest:https://nas/lab'],
-])('%s is the place %s', (to, location) => {
+])('%s is the location %s', (to, location) => {
   expect(locationOf(to, '/srv/lab')).toBe(location);
 });
 
 it.each(['ssh://nas/lab', 'smb://nas/lab', 'nas::lab', '//no-such-nas/lab', '\\\\nas\\lab', '[::1]:/lab'])('%s is no local directory', (to) => {
-  expect(() => resolvedHere(to)).toThrow(expect.objectContaining({ code: 'backup.place' }));
+  expect(() => resolveLocation(to)).toThrow(expect.objectContaining({ code: 'backup.place' }));
 });
 
 it('takes local: on the command line for a directory', () => {
-  expect(resolvedHere('local:/mnt/disk')).toBe('/mnt/disk');
+  expect(resolveLocation('local:/mnt/disk')).toBe('/mnt/disk');
 });

@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { ipv4, mac } from '../../src/base/addresses.ts';
 import { silentLog } from '../../src/base/log.ts';
-import { atOnce } from '../../src/base/steps.ts';
+import { runToCompletion } from '../../src/base/steps.ts';
 import type { FollowedFarm } from '../../src/farm/published/live.ts';
-import { describeFaults, repeated } from '../support/disk-faults.ts';
+import { describeFaults, retryOnce } from '../support/disk-faults.ts';
 import { claimOf, testPool } from '../support/leases.ts';
 
 /** An open store of numbered things. */
 interface Store {
-  /** Settles when the store has promised to keep the thing. */
+  /** Resolves when the item is durable. */
   readonly add: (number: number) => Promise<unknown> | undefined;
   readonly has: (number: number) => boolean;
   readonly close: () => Promise<void>;
@@ -22,9 +22,9 @@ const numbers = [1, 2, 3, 4, 5, 6, 7, 8];
 function describeStore(name: string, open: (directory: string) => Promise<Store>): void {
   describeFaults(name, () => ({
     run: async (directory, acknowledge) => {
-      const store = await repeated(() => open(directory));
+      const store = await retryOnce(() => open(directory));
       for (const number of numbers) {
-        await repeated(() => store.add(number));
+        await retryOnce(() => store.add(number));
         acknowledge();
       }
       return store.close;
@@ -38,12 +38,12 @@ function describeStore(name: string, open: (directory: string) => Promise<Store>
 }
 
 describeStore('a journal that is rewritten while it goes on', async (directory) => {
-  const { Journal } = await import('../../src/base/journal.ts');
+  const { Journal } = await import('../../src/base/journal/journal.ts');
   const kept = new Set<number>();
   const journal = Journal.open<number>(join(directory, 'journal'), (number) => kept.add(number));
   const add = async (number: number) => {
     if (journal.isLost || number % 4 === 0) journal.compact(kept);
-    const rewriting = Promise.allSettled([journal.compactInTurns([...kept])]); // its failure must cost nothing
+    const rewriting = Promise.allSettled([journal.compactIncrementally([...kept])]); // a failed compaction must lose no data
     try {
       journal.append(number);
       kept.add(number);
@@ -56,7 +56,7 @@ describeStore('a journal that is rewritten while it goes on', async (directory) 
 });
 
 describeStore('a journal that is opened for each entry', async (directory) => {
-  const { Journal, readJournal } = await import('../../src/base/journal.ts');
+  const { Journal, readJournal } = await import('../../src/base/journal/journal.ts');
   const path = join(directory, 'journal');
   const add = (number: number) => {
     const journal = Journal.open<number>(path, () => {});
@@ -92,18 +92,18 @@ describeStore('the boot actions', async (directory) => {
 });
 
 describeStore('the holders of locks', async (directory) => {
-  const { Monitored, MonitoredRecord, readMonitoredEntry } = await import('../../src/nlm/monitored.ts');
+  const { MonitoredClients, MonitoredRecord, readMonitoredEntry } = await import('../../src/nlm/monitored.ts');
   const { openCheckedJournal } = await import('../../src/tree/checked-journal.ts');
   const record = new MonitoredRecord();
   const journal = openCheckedJournal(join(directory, 'locks-monitored'), readMonitoredEntry, (entry) => record.replay(entry));
-  const monitored = new Monitored(record, journal);
+  const monitored = new MonitoredClients(record, journal);
   const client = (number: number) => ipv4(`10.11.1.${number}`);
   return { add: (number) => monitored.hold(client(number), ipv4('10.11.0.1')), has: (number) => monitored.holds(client(number)), close: () => journal.close() };
 });
 
 describeStore('the numbers of shared files', async (directory) => {
   const { ObjectNumbers } = await import('../../src/tree/disk/object-numbers.ts');
-  const objects = atOnce(ObjectNumbers.opening(directory, '1.1', { replaced: () => {}, failed: () => {} }));
+  const objects = runToCompletion(ObjectNumbers.opening(directory, '1.1', { replaced: () => {}, failed: () => {} }));
   const has = (number: number) => objects.find(`2.${number}`) !== undefined;
   const add = async (number: number) => {
     if (!has(number)) objects.add(`2.${number}`, 'file', { parent: 1, name: `f${number}` });
@@ -113,15 +113,15 @@ describeStore('the numbers of shared files', async (directory) => {
   return { add, has, close: () => objects.close() };
 });
 
-// An observation is promised only when the server has ended in order.
+// Observations are durable only after a clean shutdown.
 describeStore('the observed machines', async (directory) => {
-  const { Observatory, readObserved } = await import('../../src/farm/machines/observatory.ts');
+  const { BootStateStore, readObserved } = await import('../../src/farm/machines/boot-state-store.ts');
   mkdirSync(join(directory, 'state'), { recursive: true });
   const macOf = (number: number) => mac(`52:54:00:00:00:0${number}`);
   const add = (number: number) => {
-    const observatory = new Observatory(directory, silentLog);
-    observatory.note({ mac: macOf(number), stage: 'seen', at: 0 });
-    return observatory.close();
+    const bootStateStore = new BootStateStore(directory, silentLog);
+    bootStateStore.note({ mac: macOf(number), stage: 'seen', at: 0 });
+    return bootStateStore.close();
   };
   return { add, has: (number) => readObserved(directory).machines.some((machine) => machine.mac === macOf(number)), close: async () => {} };
 });

@@ -4,7 +4,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { Journal, readJournal } from '../../src/base/journal.ts';
+import { Journal, readJournal } from '../../src/base/journal/journal.ts';
 
 function open(path: string): { journal: Journal<number>; replayed: number[] } {
   const replayed: number[] = [];
@@ -45,7 +45,7 @@ describe('a journal', () => {
     expect(() => open(path)).toThrow(/journal line 2 is not valid JSON/);
   });
 
-  it('is read whole if it has lines longer than a piece, and names the damaged line behind them', () => {
+  it('reads lines longer than a chunk, and reports a corrupt line after them', () => {
     const path = newPath();
     const lines = ['short', 'x'.repeat(3_000_000), 'y'.repeat(1_048_573), '', ...Array.from({ length: 200_000 }, (_, index) => `line ${index}`)];
     const whole = lines.map((line) => `${JSON.stringify(line)}\n`).join('');
@@ -81,13 +81,13 @@ describe('a journal', () => {
     expect(readFileSync(path, 'utf8')).toBe('1\n2\n3\n');
   });
 
-  it('can be appended to while it is replaced in turns, and its stable entries are in the file with its name', async () => {
+  it('accepts appends during incremental compaction, and keeps durable entries in the main file', async () => {
     const path = newPath();
     const { journal } = open(path);
     for (let entry = 0; entry < 5000; entry++) journal.append(entry);
     let appended = 0;
     let isDone = false;
-    const replaced = journal.compactInTurns(Array.from({ length: 1000 }, (_, index) => -1 - index)).then(() => {
+    const replaced = journal.compactIncrementally(Array.from({ length: 1000 }, (_, index) => -1 - index)).then(() => {
       isDone = true;
     });
     for (; !isDone; appended++) {
@@ -104,22 +104,22 @@ describe('a journal', () => {
     expect(journal.size).toBe(statSync(path).size);
   });
 
-  it('is the new file if it is closed while it is replaced in turns', async () => {
+  it('ends up as the new file if closed during incremental compaction', async () => {
     const path = newPath();
     const { journal } = open(path);
     for (let entry = 0; entry < 5000; entry++) journal.append(entry);
-    const replaced = journal.compactInTurns([1, 2]);
+    const replaced = journal.compactIncrementally([1, 2]);
     journal.append(3);
     await journal.close();
     await replaced;
     expect(readFileSync(path, 'utf8')).toBe('1\n2\n3\n');
   });
 
-  it.each(['stopped', 'overtaken'])('has no refused entry if its replacement in turns is %s', async (how) => {
+  it.each(['stopped', 'overtaken'])('contains no rejected entry if incremental compaction is %s', async (how) => {
     const path = newPath();
     const { journal } = open(path);
     for (let entry = 0; entry < 3; entry++) journal.append(entry);
-    const replaced = journal.compactInTurns(Array.from({ length: 5000 }, (_, index) => index));
+    const replaced = journal.compactIncrementally(Array.from({ length: 5000 }, (_, index) => index));
     if (how === 'stopped') journal.stopCompacting();
     else journal.compact([0, 1, 2]);
     expect(readdirSync(dirname(path))).toEqual([basename(path)]);
@@ -129,7 +129,7 @@ describe('a journal', () => {
     expect([...readJournal(path)]).toEqual([0, 1, 2, 3]);
   });
 
-  it('keeps the old file with all entries if it cannot be replaced in turns', async () => {
+  it('keeps the old file intact if incremental compaction fails', async () => {
     const path = newPath();
     const { journal } = open(path);
     journal.append(1);
@@ -137,7 +137,7 @@ describe('a journal', () => {
       for (let entry = 0; entry < 1000; entry++) yield entry;
       throw new Error('no');
     };
-    const replaced = journal.compactInTurns(failing());
+    const replaced = journal.compactIncrementally(failing());
     journal.append(2);
     await expect(replaced).rejects.toThrow('no');
     journal.append(3);
@@ -180,7 +180,7 @@ describe('a journal', () => {
     expect([...readJournal(path)]).toEqual([2, 3]);
   });
 
-  it.runIf(process.geteuid?.() === 0)('that root writes is for whoever has the directory, new and replaced', async () => {
+  it.runIf(process.geteuid?.() === 0)('written by root belongs to the directory’s owner, whether new or compacted', async () => {
     const path = newPath();
     chownSync(dirname(path), 64_123, 64_124);
     const owner = (): readonly number[] => [statSync(path).uid, statSync(path).gid];
@@ -188,7 +188,7 @@ describe('a journal', () => {
     const owners = [owner()];
     journal.compact([1]);
     owners.push(owner());
-    await journal.compactInTurns([2]);
+    await journal.compactIncrementally([2]);
     owners.push(owner());
     await journal.close();
     expect(owners).toEqual(Array.from({ length: 3 }, () => [64_123, 64_124]));

@@ -1,4 +1,4 @@
-// Tests the log's lines for people and for programs.
+// Tests the text and JSON log formats.
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
 import { type LogFormat, openLog } from '../../src/base/log.ts';
@@ -10,7 +10,7 @@ function logged(format: LogFormat, ...events: readonly Parameters<ReturnType<typ
   return out.read()?.toString() ?? '';
 }
 
-test('people get a line with time, event and fields, and no control characters of a remote', () => {
+test('a text line has time, event and fields, and no control characters from peers', () => {
   const text = logged(
     'pretty',
     ['info', 'dhcp.offer', { mac: '52:54:00:00:00:01', sockets: ['udp a:1', 'tcp b:2'], absent: undefined }],
@@ -21,7 +21,7 @@ test('people get a line with time, event and fields, and no control characters o
   );
 });
 
-test('programs get one JSON object a line', () => {
+test('JSON output has one object per line', () => {
   const [line = ''] = logged('json', ['info', 'serve.ready', { pid: 7 }]).split('\n');
   expect(JSON.parse(line)).toMatchObject({ level: 'info', event: 'serve.ready', pid: 7 });
 });

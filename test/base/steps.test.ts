@@ -1,7 +1,7 @@
-// Long work that leaves the event loop to others.
+// Tests long-running tasks that yield to the event loop.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, expect, test, vi } from 'vitest';
-import { inTurns, type Steps } from '../../src/base/steps.ts';
+import { runCooperatively, type Steps } from '../../src/base/steps.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
@@ -18,9 +18,9 @@ function slowWork(): (steps: number) => Steps<number> {
   };
 }
 
-test('a hundred pieces of work together get no longer a turn than one', async () => {
+test('a hundred tasks share the time slice of one', async () => {
   const work = slowWork();
-  const all = Promise.all(Array.from({ length: 100 }, () => inTurns(work(10))));
+  const all = Promise.all(Array.from({ length: 100 }, () => runCooperatively(work(10))));
   await nextTurn();
   expect(performance.now()).toBeLessThanOrEqual(4);
   await all;
@@ -29,16 +29,16 @@ test('a hundred pieces of work together get no longer a turn than one', async ()
 
 test('short work does not wait for the end of long work', async () => {
   const work = slowWork();
-  const both = [inTurns(work(100)), inTurns(work(10))];
+  const both = [runCooperatively(work(100)), runCooperatively(work(10))];
   expect(await Promise.race(both)).toBe(10);
   await Promise.all(both);
 });
 
-test('work that throws fails alone', async () => {
+test('a task that throws does not affect others', async () => {
   function* failing(): Steps {
     yield;
     throw new Error('no');
   }
-  const results = await Promise.allSettled([inTurns(failing()), inTurns(slowWork()(10))]);
+  const results = await Promise.allSettled([runCooperatively(failing()), runCooperatively(slowWork()(10))]);
   expect(results).toMatchObject([{ reason: { message: 'no' } }, { value: 10 }]);
 });

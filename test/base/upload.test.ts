@@ -1,4 +1,4 @@
-// Tests files that remotes send: limits, names, and uploads that break off.
+// Tests uploads: limits, names and interruptions.
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,13 +16,13 @@ const at = (directory: string, more: object = {}) => ({ directory: join(place, d
 const isFull = { code: 'upload.full' };
 
 /** Bytes that another file may have. */
-async function room(upload: Parameters<typeof openUpload>[0]): Promise<number> {
+async function freeBytes(upload: Parameters<typeof openUpload>[0]): Promise<number> {
   const file = await openUpload(upload);
   await file.discard();
   return file.limit;
 }
 
-describe('a file that arrives', () => {
+describe('an upload', () => {
   it('has its name only when it is complete, and belongs to this user alone', async () => {
     const file = await openUpload(at('whole'));
     await file.write(Buffer.from('hel'));
@@ -61,7 +61,7 @@ describe('a file that arrives', () => {
     expect([inside('same'), readFileSync(join(place, 'same/log'), 'utf8')]).toEqual([['log'], 'third']);
   });
 
-  it('does not follow a link that lies in its place', async () => {
+  it('does not follow a link at its destination', async () => {
     mkdirSync(join(place, 'linked'));
     writeFileSync(join(place, 'victim'), 'untouched');
     symlinkSync('../victim', join(place, 'linked/log'));
@@ -85,7 +85,7 @@ describe('a file that arrives', () => {
 });
 
 describe('the limit', () => {
-  it('counts existing files and all uploads that go on', async () => {
+  it('counts existing files and uploads in progress', async () => {
     mkdirSync(join(place, 'full'));
     writeFileSync(join(place, 'full/old'), blocks(59));
     const file = await openUpload(at('full'));
@@ -98,7 +98,7 @@ describe('the limit', () => {
     await file.write(blocks(9));
     await file.commit();
     await expect(openUpload(at('full', { name: 'third' }))).rejects.toMatchObject(isFull);
-    expect(await room(at('full'))).toBe(39 * 4096);
+    expect(await freeBytes(at('full'))).toBe(39 * 4096);
   });
 
   it('counts the bytes that a client has announced', async () => {
@@ -109,7 +109,7 @@ describe('the limit', () => {
     await (await openUpload(at('announced', { name: 'b' }), 60 * 4096)).discard();
   });
 
-  it('does not count discarded uploads, nor files that people have removed', async () => {
+  it('does not count discarded uploads or deleted files', async () => {
     for (let times = 0; times < 3; times += 1) {
       const file = await openUpload(at('again', { name: `given-up-${times}` }));
       await file.write(blocks(90));
@@ -119,7 +119,7 @@ describe('the limit', () => {
     await kept.write(blocks(90));
     await kept.commit();
     rmSync(join(place, 'again/log'));
-    expect(await room(at('again', { name: 'next' }))).toBe(99 * 4096);
+    expect(await freeBytes(at('again', { name: 'next' }))).toBe(99 * 4096);
   });
 
   it('holds for each directory separately', async () => {

@@ -22,14 +22,14 @@ describe('the data of a YAML document', () => {
     expect(read('%YAML 1.1\n---\na: &a { b: 1 }\nc: { <<: *a, d: 2 }\n')).toEqual({ a: { b: 1 }, c: { b: 1, d: 2 } });
   });
 
-  it('is refused where aliases of aliases would make a small text endless work', () => {
+  it('is rejected if nested aliases expand excessively', () => {
     const letters = [...'abcdefghij'];
     const text = letters.map((letter, at) => `${letter}: &${letter} [${`${at === 0 ? 'x' : `*${letters[at - 1]}`}, `.repeat(9)}]\n`).join('');
     expect(() => read(text)).toThrow(/^\*[f-j] is one too many: the aliases up to here stand for more than 2000000 values$/);
     expect(() => read(`a: &a ${'x'.repeat(640_000)}\nb: [${'*a, '.repeat(300)}]`)).toThrow(/one too many/);
   });
 
-  it('is refused for an alias of nothing, and for one of its own surroundings', () => {
+  it('is rejected for an undefined or circular alias', () => {
     expect(() => read('a: *b\nb: &b 1')).toThrow('*b names nothing: there is no &b before it');
     expect(() => read('a: &a [1, *a]')).toThrow('*a stands inside &a itself');
   });

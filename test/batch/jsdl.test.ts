@@ -49,7 +49,7 @@ describe('a job description', () => {
     ['<JobDefinition>', '<JobDefinition> of line 1 is not closed'],
     ['<html/>', '<html> is no description of a job'],
     ['', 'expected one element'],
-  ])('is refused with its fault, case %#', (text, error) => {
+  ])('is rejected with the expected error, case %#', (text, error) => {
     expect(() => sbatchArguments(text, 'job.xml')).toThrow(error);
   });
 });

@@ -1,6 +1,6 @@
-// Which nodes farm drains and resumes in Slurm, and with which words.
+// Tests which nodes farm drains and resumes in Slurm, and the reasons given.
 import { expect, it } from 'vitest';
-import { afterReport } from '../../src/batch/known-hardware.ts';
+import { hardwareAfterReport } from '../../src/batch/known-hardware.ts';
 import { stateChange } from '../../src/batch/node-states.ts';
 import { isUsed } from '../../src/batch/sleep.ts';
 import type { AgentSummary, NodeStatus } from '../../src/farm/machines/status.ts';
@@ -42,11 +42,11 @@ it.each([
   expect(change?.to === 'drain' ? change.reason : change?.to).toBe(wanted);
 });
 
-it('Slurm is told more memory and a little less, but not much less', () => {
-  const told = [7700, 7400, 16_000].map((memoryMiB) => afterReport(hardware, { ...hardware, memoryMiB }).memoryMiB);
+it('more or slightly less memory is passed on to Slurm, but not much less', () => {
+  const told = [7700, 7400, 16_000].map((memoryMiB) => hardwareAfterReport(hardware, { ...hardware, memoryMiB }).memoryMiB);
   expect(told).toEqual([7700, 8000, 16_000]);
 });
 
-it('a node on which somebody is logged in is kept awake', () => {
+it('a node with a logged-in user is kept awake', () => {
   expect([up(), up({ loggedIn: 1 }), { ...up({ loggedIn: 1 }), stage: 'leaving' } as const].map(isUsed)).toEqual([false, true, false]);
 });

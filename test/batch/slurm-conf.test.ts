@@ -1,4 +1,4 @@
-// What a farm with `batch` tells Slurm, its images, its nodes and systemd.
+// Tests the Slurm, image, node and systemd configuration generated from `batch`.
 import { describe, expect, it } from 'vitest';
 import { hardwareOf } from '../../src/agent/machine/hardware.ts';
 import { accountClashes } from '../../src/batch/accounts.ts';
@@ -51,7 +51,7 @@ describe('slurm.conf', () => {
     ]);
   });
 
-  it("leaves keys, partitions and the default to people's own file", () => {
+  it('lets the administrator’s file set keys, partitions and the default', () => {
     const lines = linesOf('batch: slurm', { 'slurm.conf': 'killwait = 5\n# ReturnToService=0\nPartitionName=gpu Nodes=n1 Default=YES\n' });
     expect(lines.filter((line) => /^(KillWait|ReturnToService|PartitionName|Include)/.test(line))).toEqual([
       'ReturnToService=2',
@@ -111,7 +111,7 @@ describe('`batch` of farm.yaml', () => {
     expect(() => farmWith(text)).toThrow(error);
   });
 
-  it('gives nodes the key and the units of the queue, which they have not without it', () => {
+  it('gives nodes the queue’s key and units only when set', () => {
     const paths = (batch: string) => trialOverlay(farmWith(batch), '/nonexistent', builtinOverlay).files.map(({ path }) => path);
     const ofQueue = (path: string): boolean => /^etc\/.*(munge|slurm|batch|resumable)/.test(path);
     expect(paths('').filter(ofQueue)).toEqual([]);
@@ -130,7 +130,7 @@ it('Slurm is added to a recipe of packages, in the version that the recipe names
   expect(withSlurm(loadRecipe('minimal'))).toEqual(loadRecipe('minimal'));
 });
 
-it("a user whose name or number is another person's on the server is named", () => {
+it('a user whose name or id conflicts with a server account is reported', () => {
   const passwd = [
     { name: 'admin', id: 1000 },
     { name: 'bob', id: 1001 },

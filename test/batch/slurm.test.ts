@@ -3,13 +3,13 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { batchPlaces } from '../../src/batch/places.ts';
+import { batchPaths } from '../../src/batch/paths.ts';
 import { requeueJobsOf } from '../../src/batch/slurm.ts';
 
 test('batch jobs that allow it are requeued, however often they were before', async () => {
   const farm = mkdtempSync(join(tmpdir(), 'farm-slurm-'));
   onTestFinished(() => rmSync(farm, { recursive: true }));
-  const { commands } = batchPlaces(farm);
+  const { commands } = batchPaths(farm);
   mkdirSync(commands, { recursive: true });
   // The fields are JobID, BatchFlag and Requeue.
   writeFileSync(join(commands, 'squeue.lines'), '1|1|1|\n2|2|1|\n3|10|1|\n4|0|1|\n5|2|0|\n');

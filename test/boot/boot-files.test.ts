@@ -12,7 +12,7 @@ import { indexFarm } from '../../src/farm/config/registry.ts';
 import type { LiveFarm } from '../../src/farm/published/live.ts';
 import { type BootFileFound, bootFiles, tftpBody } from '../../src/server/boot-files.ts';
 import { unlimited } from '../../src/tree/private/quota.ts';
-import { everything } from '../support/nfs-farm.ts';
+import { fullAccess } from '../support/nfs-farm.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-boot-files-'));
 const image = join(directory, 'images', 'debian-13', '0123456789ab');
@@ -32,7 +32,7 @@ const profile: Profile = {
   kernelArgs: [],
   consoleLogin: false,
   root: 'nfs',
-  rootAccess: everything,
+  rootAccess: fullAccess,
   shared: [],
   loader: 'auto',
   boot: 'default',
@@ -50,8 +50,8 @@ const farm = { name: 'lab', networks: [network], nodes } as unknown as Farm;
 const live = { directory, published: { farm, ...indexFarm(farm) } } as unknown as LiveFarm;
 
 const actions = new Map<string, BootAction>();
-function plan({ name, address, mac: card, uuid }: Node): BootPlan {
-  const identity = { ...(card === undefined ? {} : { mac: card }), ...(uuid === undefined ? {} : { uuid }) };
+function plan({ name, address, mac: nic, uuid }: Node): BootPlan {
+  const identity = { ...(nic === undefined ? {} : { mac: nic }), ...(uuid === undefined ? {} : { uuid }) };
   const action = actions.get(name) ?? 'default';
   return {
     node: name,
@@ -67,7 +67,7 @@ function plan({ name, address, mac: card, uuid }: Node): BootPlan {
   };
 }
 const files = bootFiles(live, plan, scriptTemplate());
-const [n1, n2, stranger] = ['10.11.0.10', '10.11.0.11', '10.11.0.99'].map((text) => text as Ipv4) as [Ipv4, Ipv4, Ipv4];
+const [n1, n2, unknownMachine] = ['10.11.0.10', '10.11.0.11', '10.11.0.99'].map((text) => text as Ipv4) as [Ipv4, Ipv4, Ipv4];
 
 function textOf(found: BootFileFound | undefined): string | undefined {
   return found?.body.kind === 'text' ? found.body.text : undefined;
@@ -75,16 +75,16 @@ function textOf(found: BootFileFound | undefined): string | undefined {
 
 describe('the path of a menu', () => {
   test.each<[string, string, Ipv4, string | undefined]>([
-    ['of the node that the path names, for whoever asks', 'boot/n1.ipxe', stranger, 'n1'],
-    ["of the node that the card says, at another server's address", 'images/debian-13/0123456789ab/loaders/pxelinux.cfg/01-52-54-00-12-34-56', stranger, 'n1'],
-    ['of the node that the GUID says', 'pxelinux.cfg/b8945908-d6a6-41a9-611d-74a6ab80b83d', stranger, 'n2'],
-    ['of the node that the GUID says in the other order of its bytes', 'pxelinux.cfg/085994b8-a6d6-a941-611d-74a6ab80b83d', stranger, 'n2'],
+    ['of the node that the path names, for whoever asks', 'boot/n1.ipxe', unknownMachine, 'n1'],
+    ["of the node that the card says, at another server's address", 'images/debian-13/0123456789ab/loaders/pxelinux.cfg/01-52-54-00-12-34-56', unknownMachine, 'n1'],
+    ['of the node that the GUID says', 'pxelinux.cfg/b8945908-d6a6-41a9-611d-74a6ab80b83d', unknownMachine, 'n2'],
+    ['of the node that the GUID says in the other order of its bytes', 'pxelinux.cfg/085994b8-a6d6-a941-611d-74a6ab80b83d', unknownMachine, 'n2'],
     ['of the asker, by a GUID that nobody registered', 'pxelinux.cfg/00000000-0000-0000-0000-000000000001', n1, 'n1'],
     ['of the asker, by a card that nobody registered', 'pxelinux.cfg/01-02-02-02-02-02-02', n2, 'n2'],
-    ['of the node with the address', 'pxelinux.cfg/0A0B000B', stranger, 'n2'],
+    ['of the node with the address', 'pxelinux.cfg/0A0B000B', unknownMachine, 'n2'],
     ['of the asker, by default', 'pxelinux.cfg/default', n2, 'n2'],
     ['of the asker for GRUB', 'grub/grub.cfg', n2, 'n2'],
-    ['of nobody', 'pxelinux.cfg/default', stranger, undefined],
+    ['of nobody', 'pxelinux.cfg/default', unknownMachine, undefined],
     ['of nobody by name', 'boot/n3.ipxe', n1, undefined],
   ])('leads to the menu %s', (_, path, client, expected) => {
     const found = files.find(path, client);
@@ -92,24 +92,24 @@ describe('the path of a menu', () => {
     if (expected !== undefined) expect(textOf(found)).toContain(`# ${expected}`);
   });
 
-  it.each(['56', '57'])('makes the initramfs use the card that the path names: %s', (last) => {
+  it.each(['56', '57'])('makes the initramfs use the NIC in the path: %s', (last) => {
     expect(textOf(files.find(`pxelinux.cfg/01-52-54-00-12-34-${last}`, n1))).toContain(` BOOTIF=01-52-54-00-12-34-${last} `);
   });
 
-  it('leads to a menu with the ordered action, which the note of the fetch names too', () => {
+  it('leads to a menu with the requested action, which is recorded with the fetch', () => {
     actions.set('n1', 'memtest');
     const found = files.find('boot/n1.ipxe', n1);
     actions.clear();
     expect([textOf(found)?.includes('/loaders/memtest'), found?.detail]).toEqual([true, 'iPXE script, memtest']);
   });
 
-  it('sends an unknown GRUB to the name that its card makes', () => {
-    expect(textOf(files.find('grub/grub.cfg', stranger))).toBe('configfile $prefix/grub.cfg-01-$net_default_mac\nexit\n');
-    expect(files.find('grub/grub.cfg-01-02:02:02:02:02:02', stranger)).toBeUndefined();
-    expect(files.find('grub/grub.cfg-01-52:54:00:12:34:56', stranger)?.menuOf?.name).toBe('n1');
+  it('redirects an unknown GRUB to the name derived from its NIC', () => {
+    expect(textOf(files.find('grub/grub.cfg', unknownMachine))).toBe('configfile $prefix/grub.cfg-01-$net_default_mac\nexit\n');
+    expect(files.find('grub/grub.cfg-01-02:02:02:02:02:02', unknownMachine)).toBeUndefined();
+    expect(files.find('grub/grub.cfg-01-52:54:00:12:34:56', unknownMachine)?.menuOf?.name).toBe('n1');
   });
 
-  it.each(['autoexec.ipxe', 'images/debian-13/0123456789ab/loaders/autoexec.ipxe'])('uses no order up if the menu only leads to the script: %s', (path) => {
+  it.each(['autoexec.ipxe', 'images/debian-13/0123456789ab/loaders/autoexec.ipxe'])('does not consume a one-shot action if the menu only chains to the script: %s', (path) => {
     const found = files.find(path, n1);
     expect([textOf(found)?.includes('chain --replace --autofree http://10.11.0.1/boot/n1.ipxe'), found?.menuOf]).toEqual([true, undefined]);
   });
@@ -117,9 +117,9 @@ describe('the path of a menu', () => {
 
 describe('an image', () => {
   test.each(['kernel', 'kernel.sig', 'initramfs', 'root.squashfs', 'root.squashfs.sig', 'kernel.nbi', 'loaders/ldlinux.c32'])(
-    'has its %s for anybody',
+    'serves its %s to any client',
     (name) => {
-      expect(files.find(`images/debian-13/0123456789ab/${name}`, stranger)?.body).toEqual({
+      expect(files.find(`images/debian-13/0123456789ab/${name}`, unknownMachine)?.body).toEqual({
         kind: 'file',
         directory: join(directory, 'images'),
         path: `debian-13/0123456789ab/${name}`,
@@ -127,13 +127,13 @@ describe('an image', () => {
     },
   );
 
-  test.each(['root/etc/shadow', 'root.mtree', 'manifest.json', 'loaders/../kernel', 'loaders/a/b', 'kernel.nbi.sig', ''])('keeps its %s', (name) => {
+  test.each(['root/etc/shadow', 'root.mtree', 'manifest.json', 'loaders/../kernel', 'loaders/a/b', 'kernel.nbi.sig', ''])('does not serve its %s', (name) => {
     expect(files.find(`images/debian-13/0123456789ab/${name}`, n1)).toBeUndefined();
   });
 
   test.each(['undionly.kpxe', 'ipxe.pxe', 'pxelinux.0', 'ldlinux.c32', 'grubx64.efi', 'memtest.nbi'])("gives a node's loader %s by its bare name", (name) => {
     expect(files.find(name, n1)?.body).toMatchObject({ kind: 'file', path: `debian-13/0123456789ab/loaders/${name}` });
-    expect(files.find(name, stranger)).toBeUndefined();
+    expect(files.find(name, unknownMachine)).toBeUndefined();
   });
 });
 
@@ -178,8 +178,8 @@ describe('a net boot image', () => {
   });
 });
 
-it('a person who looks in the boot directory finds a list of menus', () => {
-  expect(textOf(files.find('boot/', stranger))).toBe(
+it('the boot directory lists the menus', () => {
+  expect(textOf(files.find('boot/', unknownMachine))).toBe(
     'n1  /boot/n1.ipxe  /boot/n1.pxelinux  /boot/n1.grub\nn2  /boot/n2.ipxe  /boot/n2.pxelinux  /boot/n2.grub\n',
   );
 });

@@ -1,10 +1,10 @@
 // Tests the texts on a boot medium; test/machines/media.test.ts starts machines from one.
 import { expect, it } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
-import { mediaFiles, mediaMenu, mediaScript, wholeMediumTexts } from '../../src/boot/media.ts';
+import { mediaFiles, mediaMenu, mediaScript, fullImageMediumMenus } from '../../src/boot/media.ts';
 import { menuRequest } from '../../src/boot/search-order.ts';
 
-it('the script leads a machine to the menu of its card on the given server and port', () => {
+it('the script chains to the NIC’s menu on the given server and port', () => {
   const script = mediaScript('lab', ipv4('10.11.0.1'), 8080);
   expect(script.startsWith('#!ipxe\n')).toBe(true);
   const [, path = ''] = /^chain .* http:\/\/10\.11\.0\.1:8080\/(\S+) \|\|$/m.exec(script) ?? [];
@@ -20,8 +20,8 @@ it('the menu starts iPXE with the script, both under names that every disc can h
 
 it('a medium takes no typed kernel arguments, unless it has a whole image of a profile with console_login', () => {
   const medium = { server: ipv4('10.11.0.1'), httpPort: 80, kernelArgs: [], version: 'debian-13/0123456789ab', root: { sha256: 'ab', bytes: 1 } };
-  for (const menu of [mediaMenu(), wholeMediumTexts(medium).syslinux]) expect(menu).toMatch(/^NOESCAPE 1\nALLOWOPTIONS 0\n/);
-  expect(wholeMediumTexts(medium).grub).toMatch(/^set superusers=""\n/);
-  expect(wholeMediumTexts({ ...medium, consoleLogin: true }).grub).not.toContain('superusers');
-  expect(wholeMediumTexts({ ...medium, consoleLogin: true }).syslinux).toMatch(/^DEFAULT .* farm\.console_login /s);
+  for (const menu of [mediaMenu(), fullImageMediumMenus(medium).syslinux]) expect(menu).toMatch(/^NOESCAPE 1\nALLOWOPTIONS 0\n/);
+  expect(fullImageMediumMenus(medium).grub).toMatch(/^set superusers=""\n/);
+  expect(fullImageMediumMenus({ ...medium, consoleLogin: true }).grub).not.toContain('superusers');
+  expect(fullImageMediumMenus({ ...medium, consoleLogin: true }).syslinux).toMatch(/^DEFAULT .* farm\.console_login /s);
 });

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it, test } from 'vitest';
 import { type Ipv4, mac } from '../../src/base/addresses.ts';
 import { type MenuTemplate, type MenuTemplates, menuTemplateNames, renderMenu, type TextMenu } from '../../src/boot/menus.ts';
-import { type BootAction, type BootPlan, commandLineMost, kernelCommandLine } from '../../src/boot/plan.ts';
+import { type BootAction, type BootPlan, maxCommandLineBytes, kernelCommandLine } from '../../src/boot/plan.ts';
 
 function template(menu: TextMenu): MenuTemplate {
   const origin = new URL(`../../templates/boot/${menuTemplateNames[menu]}`, import.meta.url).pathname;
@@ -28,19 +28,19 @@ const { mac: _, ...cardless } = plan;
 describe('the menu of each loader for each action', () => {
   const menus: readonly TextMenu[] = ['ipxe', 'pxelinux', 'grub'];
   const actions: readonly BootAction[] = ['default', 'local', 'memtest', 'shell', 'reinstall'];
-  it('is as it was tried in QEMU', async () => {
+  it('matches the text verified in QEMU', async () => {
     const all = menus.flatMap((menu) => actions.map((action) => `==== ${menu}, ${action}\n${renderMenu(menu, templates, 'lab', { ...plan, action })}`));
     await expect([...all, `==== autoexec\n${renderMenu('autoexec', templates, 'lab', plan)}`].join('\n')).toMatchFileSnapshot('../golden/boot-menus.txt');
   });
 
-  it('makes nobody wait before the first try', () => {
+  it('has no delay before the first attempt', () => {
     for (const action of actions) {
       expect(renderMenu('pxelinux', templates, 'lab', { ...plan, action })).toContain('\nPROMPT 0\n');
       expect(renderMenu('grub', templates, 'lab', { ...plan, action })).not.toMatch(/timeout|menuentry/);
     }
   });
 
-  it("leaves the words of iPXE's own syntax out of its script alone", () => {
+  it('omits arguments that are iPXE syntax from the iPXE script only', () => {
     const noted = { ...plan, kernelArgs: ['#note', ';', '||', '&&', 'quiet'] };
     expect(renderMenu('ipxe', templates, 'lab', noted)).toBe(renderMenu('ipxe', templates, 'lab', plan));
     expect(renderMenu('pxelinux', templates, 'lab', noted)).toContain(' #note ; || && quiet');
@@ -56,7 +56,7 @@ describe('the menu of each loader for each action', () => {
     ['ipxe', 'initrd=initramfs BOOTIF=01-${netX/mac:hexhyp} farm.server='],
     ['pxelinux', '\n  SYSAPPEND 2\n'],
     ['grub', '/kernel BOOTIF=01-$net_default_mac farm.server='],
-  ])('of %s fills in the card that it uses for a node whose card is not known', (menu, words) => {
+  ])('of %s fills in the boot NIC if the node’s NIC is unknown', (menu, words) => {
     expect(renderMenu(menu, templates, 'lab', cardless)).toContain(words);
     expect(renderMenu(menu, templates, 'lab', plan)).not.toContain(words);
   });
@@ -64,7 +64,7 @@ describe('the menu of each loader for each action', () => {
 
 it('a command line that Linux would cut off is refused', () => {
   const menu = (length: number): string => renderMenu('ipxe', templates, 'lab', { ...plan, kernelArgs: ['x'.repeat(length)] });
-  const room = commandLineMost - kernelCommandLine({ ...plan, kernelArgs: [''] }).length;
+  const room = maxCommandLineBytes - kernelCommandLine({ ...plan, kernelArgs: [''] }).length;
   expect(menu(room)).toContain(` ${'x'.repeat(room)} ||`);
   expect(() => menu(room + 1)).toThrow('a kernel command line of 2048 bytes: Linux takes 2047');
   expect(renderMenu('ipxe', templates, 'lab', { ...plan, action: 'local', kernelArgs: ['x'.repeat(3000)] })).toContain('sanboot');

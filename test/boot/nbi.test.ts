@@ -50,7 +50,7 @@ describe('the header of a net boot image', () => {
     expect(writeNbiHeader(readNbiHeader(wraplinux))).toEqual(wraplinux.subarray(0, 512));
   });
 
-  it('comes back from its bytes', () => {
+  it('round-trips', () => {
     const segment = fc.record({
       from: fc.constantFrom('zero', 'last-end', 'memory-end', 'last-start'),
       address: fc.nat(0xffffffff),
@@ -73,7 +73,7 @@ describe('the header of a net boot image', () => {
     );
   });
 
-  it('of other bytes is a WireError or a value, and never endless', () => {
+  it('of arbitrary bytes parses or throws a WireError, and never hangs', () => {
     const magic = Buffer.from([0x36, 0x13, 0x03, 0x1b]);
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 600 }), fc.boolean(), (bytes, withMagic) => {
@@ -95,7 +95,7 @@ describe('the net boot image of a kernel', () => {
     expect(header.entry).toEqual({ kind: 'real', address: 0x20200 });
   });
 
-  it('has its pieces in whole blocks of 512 bytes, in the order of the file', () => {
+  it('has its segments in whole 512-byte blocks, in file order', () => {
     expect(header.segments.map(({ address, fileBytes }) => [address, fileBytes])).toEqual([
       [0x20200, 512],
       [0x1e000, 2048],
@@ -107,7 +107,7 @@ describe('the net boot image of a kernel', () => {
     for (const { from, fileBytes, memoryBytes } of header.segments) expect([from, memoryBytes]).toEqual(['zero', fileBytes]);
   });
 
-  it('has no two pieces that overlap in memory, and none where a BIOS, PXE or Etherboot is', () => {
+  it('has no segments overlapping each other, the BIOS, PXE or Etherboot', () => {
     const ends = [{ address: header.location, memoryBytes: 512 }, ...header.segments].map(
       ({ address, memoryBytes }) => [address, address + memoryBytes] as const,
     );
@@ -118,12 +118,12 @@ describe('the net boot image of a kernel', () => {
     }
   });
 
-  it('has the initramfs behind all that the kernel unpacks itself to', () => {
+  it('places the initramfs above the decompressed kernel', () => {
     const { preferredAddress, initSize } = readLinuxImage(kernelHead());
     expect(header.segments.at(-1)?.address).toBeGreaterThanOrEqual(preferredAddress + initSize);
   });
 
-  it('tells the kernel what wraplinux tells it, but for the places', () => {
+  it('passes the same parameters as wraplinux, except for addresses', () => {
     const ours = Buffer.from(head.subarray(512 + 512 + 2048, 512 + 512 + 2048 + 0x268));
     const theirs = Buffer.from(wraplinux.subarray(512, 512 + 0x268));
     expect([ours.readUInt32LE(0x218), ours.readUInt32LE(0x21c), ours.readUInt16LE(0x224), ours.readUInt32LE(0x228)]).toEqual([
@@ -142,7 +142,7 @@ describe('the net boot image of a kernel', () => {
     expect(head.toString('hex', 512, 512 + 23)).toBe('fafcb800108ed88ec08ee08ee88ed0bc00e0ea00002010');
   });
 
-  it('has its command line where a server can write another in', () => {
+  it('stores its command line where a server can replace it', () => {
     expect(head.subarray(nbiCommandLineOffset, nbiCommandLineOffset + 2048)).toEqual(nbiCommandLine('console=ttyS0 hello'));
     const other = nbiImage(kernelHead(), kernelBytes, initramfsBytes, 'quiet').head;
     nbiCommandLine('quiet').copy(head, nbiCommandLineOffset);
@@ -172,11 +172,11 @@ describe('the net boot image of a kernel', () => {
     ['a kernel from before 2.6.31', (kernel) => kernel.fill(9, 0x206, 0x207), 0, 'linux.old'],
     ['a setup that leaves no room for its stack', (kernel) => Buffer.concat([kernel.fill(120, 0x1f1, 0x1f2), Buffer.alloc(65_536)]), 0, 'nbi.setup'],
     ['an initramfs that the kernel could not reach', (kernel) => kernel, 0x7fffffff, 'nbi.initramfs'],
-  ])('is not made of %s', (_, change, initramfs, code) => {
+  ])('cannot be built from %s', (_, change, initramfs, code) => {
     expect(() => nbiImage(change(kernelHead()), kernelBytes, initramfs, '')).toThrow(expect.objectContaining({ name: 'WireError', code }));
   });
 
-  it('is not made with a command line that Linux would cut off', () => {
+  it('cannot be built with a command line that Linux would truncate', () => {
     expect(nbiCommandLine('x'.repeat(2047))).toHaveLength(2048);
     expect(() => nbiCommandLine('x'.repeat(2048))).toThrow(FarmError);
   });

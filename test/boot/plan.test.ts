@@ -43,7 +43,7 @@ describe('the loader that a ROM gets', () => {
     ['BIOS', {}, ['undionly.kpxe', 'ipxe.pxe', 'undionly.kpxe', 'pxelinux.0', 'undionly.kpxe', 'undionly.kpxe', 'undionly.kpxe']],
     ['UEFI', efi, ['snponly.efi', 'ipxe.efi', 'snponly.efi', 'snponly.efi', 'grubx64.efi', 'shimx64.efi', 'snponly.efi']],
     ['UEFI by HTTP', uefiHttp, ['snponly.efi', 'ipxe.efi', 'snponly.efi', 'snponly.efi', 'grubx64.efi', 'shimx64.efi', 'snponly.efi']],
-  ])('of %s follows the choice, and is the automatic one where the firmware has nothing for it', (_, values, expected) => {
+  ])('of %s follows the setting, or is automatic if the firmware does not support it', (_, values, expected) => {
     const by = values.http === true ? 'http' : 'tftp';
     expect(choices.map((loader) => next(values, { loader }))).toEqual(expected.map((name) => `${by} loaders/${name}`));
   });
@@ -51,11 +51,11 @@ describe('the loader that a ROM gets', () => {
   test.each<[string, Partial<BootClient>, readonly string[]]>([
     ['BIOS', {}, ['undionly.kpxe', 'ipxe.pxe', 'pxelinux.0', 'undionly.kpxe']],
     ['UEFI', efi, ['snponly.efi', 'shimx64.efi', 'ipxe.efi', 'snponly.efi']],
-  ])('of %s is another after each boot that ended with a loader', (_, values, expected) => {
+  ])('of %s changes after each boot that stalled in a loader', (_, values, expected) => {
     expect([0, 1, 2, 3].map((failedBoots) => next(values, { failedBoots }))).toEqual(expected.map((name) => `tftp loaders/${name}`));
   });
 
-  it('that somebody chose stays, however often it fails', () => {
+  it('stays if explicitly chosen, however often it fails', () => {
     expect(next(efi, { loader: 'ipxe', failedBoots: 5 })).toBe('tftp loaders/ipxe.efi');
   });
 
@@ -120,11 +120,11 @@ describe('what a loader gets', () => {
 describe('the kernel command line', () => {
   const root = 'farm.root=10.11.0.1:/debian-13/0123456789ab,nocto';
   const consoles = 'console=ttyS0,115200 console=tty0 quiet console=ttyS1';
-  it('names card, server and root, and the profile has the last word', () => {
+  it('has NIC, server and root, and the profile takes precedence', () => {
     expect(kernelCommandLine({ ...plan, httpPort: 8080 })).toBe(`BOOTIF=01-52-54-00-12-34-56 farm.server=10.11.0.1:8080 ${root} ${consoles}`);
   });
 
-  it('names no card that is not known', () => {
+  it('omits an unknown NIC', () => {
     const { mac: _, ...unknown } = plan;
     expect(kernelCommandLine(unknown)).toBe(`farm.server=10.11.0.1 ${root} ${consoles}`);
   });
@@ -133,7 +133,7 @@ describe('the kernel command line', () => {
     ['shell', 'farm.action=shell '],
     ['reinstall', 'farm.action=reinstall farm.script=/boot/n1/reinstall '],
     ['default', ''],
-  ])('tells the initramfs of the action %s', (action, words) => {
+  ])('passes the action %s to the initramfs', (action, words) => {
     expect(kernelCommandLine({ ...plan, action })).toBe(`BOOTIF=01-52-54-00-12-34-56 farm.server=10.11.0.1 ${root} ${words}${consoles}`);
   });
 

@@ -1,10 +1,10 @@
 // Tests which commands are loaded for which arguments: with too few a command does nothing, with too many farm is slow.
 import { describe, expect, it } from 'vitest';
-import { commandNames, commandsFor, wantedCommands } from '../../src/cli/commands.ts';
+import { commandNames, loadCommands, wantedCommands } from '../../src/cli/commands.ts';
 
 describe('the commands', () => {
   it('have the names under which they are loaded', async () => {
-    expect((await commandsFor(commandNames)).map((command) => command.name())).toEqual(commandNames);
+    expect((await loadCommands(commandNames)).map((command) => command.name())).toEqual(commandNames);
   });
 
   it.each([
@@ -23,7 +23,7 @@ describe('the commands', () => {
     expect(wantedCommands(line.split(' ').filter((word) => word !== ''))).toEqual([]);
   });
 
-  it('are all loaded for farm man, which writes all their words', () => {
+  it('are all loaded for farm man, which needs their help texts', () => {
     expect(wantedCommands(['man', '--out', '/tmp'])).toEqual(commandNames);
   });
 });

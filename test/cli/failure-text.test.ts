@@ -23,7 +23,7 @@ describe('a failed command', () => {
     expect(failureText(new FarmError('node.full', 'no address is free'))).toBe('farm: no address is free\n');
   });
 
-  it('prints no stack for what the system refuses this user', () => {
+  it('prints no stack for a permission error', () => {
     expect(failureText(systemError('EACCES'))).toBe(
       "farm: EACCES: permission denied, open '/farm/state/key'\n  it belongs to another user: run this command as that user, or as root\n",
     );
@@ -55,7 +55,7 @@ describe('a failed command', () => {
     expect(JSON.parse(text)).toEqual({ error: told });
   });
 
-  it('leaves to commander what commander has said', () => {
+  it('does not repeat errors that commander has printed', () => {
     expect(failureText(new CommanderError(1, 'commander.unknownOption', 'unknown option'))).toBe('');
     expect(exitStatus(new CommanderError(1, 'commander.unknownOption', 'unknown option'))).toBe(2);
     expect(exitStatus(new CommanderError(0, 'commander.helpDisplayed', 'help'))).toBe(0);

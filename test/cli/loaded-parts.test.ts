@@ -1,4 +1,4 @@
-// Tests how much the commands load that have to answer at once (docs/decisions/startup.md): one new import can bring along the schema of farm.yaml and a parser.
+// Limits what latency-sensitive commands load (docs/decisions/startup.md): one import can pull in the farm.yaml schema and a parser.
 import { build } from 'esbuild';
 import { expect, it } from 'vitest';
 import { top } from '../reference/logged.ts';

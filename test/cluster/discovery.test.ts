@@ -4,13 +4,13 @@ import { describe, expect, test } from 'vitest';
 import { type Ipv4, ipv4, ipv4FromNumber } from '../../src/base/addresses.ts';
 import { WireError } from '../../src/base/errors.ts';
 import {
-  call,
+  discoveryTick,
   composeHello,
   type Discovery,
   discoveredNodes,
-  type Found,
-  hearHello,
-  helloInterval,
+  type DiscoveryResult,
+  receiveHello,
+  helloIntervalMs,
   idOfAddress,
   newDiscovery,
 } from '../../src/cluster/discovery.ts';
@@ -63,7 +63,7 @@ test.each([
 
 interface Machine {
   readonly discovery: Discovery;
-  readonly reports: Found[];
+  readonly reports: DiscoveryResult[];
   up: boolean;
 }
 
@@ -91,11 +91,11 @@ class Wire {
   call(machine: Machine): void {
     this.take(
       machine,
-      call(machine.discovery, this.now, () => false),
+      discoveryTick(machine.discovery, this.now, () => false),
     );
   }
 
-  take(machine: Machine, found: Found): void {
+  take(machine: Machine, found: DiscoveryResult): void {
     machine.reports.push(found);
     const [from] = machine.discovery.addresses;
     for (const order of found.send) {
@@ -109,12 +109,12 @@ class Wire {
 
   deliver(hello: Hello, from: Ipv4, to: Ipv4): void {
     const machine = this.machines.get(to);
-    if (machine?.up) this.take(machine, hearHello(machine.discovery, hello, from, this.now));
+    if (machine?.up) this.take(machine, receiveHello(machine.discovery, hello, from, this.now));
   }
 
   pass(calls: number): void {
     for (let i = 0; i < calls; i += 1) {
-      this.now += helloInterval;
+      this.now += helloIntervalMs;
       for (const machine of this.machines.values()) if (machine.up) this.call(machine);
     }
   }
@@ -153,7 +153,7 @@ describe('nodes without a map', () => {
     expect(wire.ids(first!)).toEqual([1]);
   });
 
-  test('with one id for two settle it: who started first keeps it, the other takes the next free one', () => {
+  test('resolve an id collision: the older keeps it, the other takes the next free id', () => {
     const wire = new Wire();
     const first = wire.start('10.0.5.7', 7);
     const other = wire.start('10.0.0.8', 8);
@@ -178,18 +178,18 @@ describe('nodes without a map', () => {
     expect(first.reports.some(({ renumber }) => renumber !== undefined)).toBe(false);
   });
 
-  test('ignore a recording: played back to a node that started anew, it adds, renumbers and removes nobody', () => {
+  test('ignore datagrams replayed to a restarted node', () => {
     const wire = new Wire();
     for (const text of ['10.0.0.1', '10.0.0.2', '10.1.0.1']) wire.start(text);
     wire.pass(2);
     const recorded = [...wire.recorded];
     wire.machines.clear();
-    const anew = wire.start('10.0.0.1');
+    const again = wire.start('10.0.0.1');
     const peer = wire.start('10.0.0.4');
     for (const { hello, from } of recorded) wire.deliver(hello, from, ipv4('10.0.0.1'));
     for (const { hello, from } of recorded) wire.deliver({ ...hello, kind: 'leave' }, from, ipv4('10.0.0.1'));
-    expect(wire.ids(anew)).toEqual([1, 4]);
+    expect(wire.ids(again)).toEqual([1, 4]);
     expect(wire.ids(peer)).toEqual([1, 4]);
-    expect(anew.reports.some(({ renumber }) => renumber !== undefined)).toBe(false);
+    expect(again.reports.some(({ renumber }) => renumber !== undefined)).toBe(false);
   });
 });

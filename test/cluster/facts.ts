@@ -1,6 +1,6 @@
 // Makes facts about nodes for tests.
 import fc from 'fast-check';
-import { type Entry, type Facts, type Measures, noFlags } from '../../src/cluster/entry.ts';
+import { type Entry, type NodeFacts, type Measures, noFlags } from '../../src/cluster/entry.ts';
 
 export const measures: Measures = {
   load: 125,
@@ -10,7 +10,7 @@ export const measures: Measures = {
   pressure: { cpu: 12.34, memory: 0, io: 0.01 },
 };
 
-export const facts: Facts = { flags: noFlags, guests: 0, version: '0.1.0', speed: 10_000, cpus: 4, measures };
+export const facts: NodeFacts = { flags: noFlags, guests: 0, version: '0.1.0', speed: 10_000, cpus: 4, measures };
 
 const u16 = fc.nat(0xffff);
 const u32 = fc.nat(0xffffffff);
@@ -29,7 +29,7 @@ const someMeasures: fc.Arbitrary<Measures> = fc.record({
   pressure: fc.record({ cpu: percent, memory: percent, io: percent }),
 });
 
-const someFacts: fc.Arbitrary<Facts> = fc.record({
+const someFacts: fc.Arbitrary<NodeFacts> = fc.record({
   flags: fc.record({ stay: fc.boolean(), lstay: fc.boolean(), block: fc.boolean(), quiet: fc.boolean(), nomfs: fc.boolean(), expel: fc.boolean() }),
   guests: u16,
   version: fc.tuple(fc.nat(255), fc.nat(255), fc.nat(255)).map((parts) => parts.join('.')),

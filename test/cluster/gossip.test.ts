@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
-import { authenticate, decodeGossip, encodeGossip, type Gossip, gossipBytes, gossipBytesMax, isClusterName, macBytes } from '../../src/cluster/gossip.ts';
+import { computeHmac, decodeGossip, encodeGossip, type Gossip, gossipBytes, maxGossipBytes, isClusterName, macBytes } from '../../src/cluster/gossip.ts';
 import { gossipKey, parseFarmKeys } from '../../src/cluster/key.ts';
 import { untilFuzzed } from '../support/fuzz.ts';
 import { facts, measures, safe, someEntry, someId } from './facts.ts';
@@ -46,10 +46,10 @@ function codeOf(bytes: Buffer, keys = [key]): string {
   return 'accepted';
 }
 
-/** The datagram with `change` made to it and a right HMAC put under it again. */
+/** Applies `change` to the datagram and recomputes its HMAC. */
 function forged(change: (body: Buffer) => Buffer, gossip = sample): Buffer {
   const body = change(Buffer.from(encodeGossip(gossip, key).subarray(0, -macBytes)));
-  return Buffer.concat([body, authenticate(body, key)]);
+  return Buffer.concat([body, computeHmac(body, key)]);
 }
 
 describe('a datagram', () => {
@@ -68,7 +68,7 @@ describe('a datagram', () => {
       fc.property(gossips, (gossip) => {
         const bytes = encodeGossip(gossip, key);
         expect(bytes.length).toBe(gossipBytes(gossip));
-        expect(bytes.length).toBeLessThanOrEqual(gossipBytesMax);
+        expect(bytes.length).toBeLessThanOrEqual(maxGossipBytes);
         expect(decodeGossip(bytes, [key])).toEqual(gossip);
       }),
     );
@@ -89,7 +89,7 @@ describe('a datagram', () => {
     }
   });
 
-  test('is refused when cut anywhere or continued', () => {
+  test('is rejected when truncated or extended', () => {
     const bytes = encodeGossip(sample, key);
     for (let length = 0; length < bytes.length; length += 1) expect(codeOf(bytes.subarray(0, length))).not.toBe('accepted');
     expect(codeOf(Buffer.concat([bytes, Buffer.alloc(1)]))).toBe('gossip.key');

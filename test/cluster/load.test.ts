@@ -1,6 +1,6 @@
 // Tests openMosix's units of load, and how load is smoothed.
 import { describe, expect, test } from 'vitest';
-import { loadUnits, noLoad, smooth, usableMemory } from '../../src/cluster/load.ts';
+import { loadUnits, noLoad, smoothLoad, usableMemory } from '../../src/cluster/load.ts';
 
 test.each([
   ['one process on the standard processor', 1, 1, 10_000, 100],
@@ -13,10 +13,10 @@ test.each([
 });
 
 describe('a load that rises from 0 to 8 and falls again', () => {
-  test('is told to others at once and taken back slowly, while the node itself believes it slowly and forgets it at once', () => {
+  test('rises fast and decays slowly as advertised, and the reverse locally', () => {
     let load = noLoad;
     const seen = [8, 8, 0, 0].map((sample) => {
-      load = smooth(load, sample);
+      load = smoothLoad(load, sample);
       return load;
     });
     expect(seen).toEqual([

@@ -2,8 +2,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { keysOf } from '../../src/base/full-screen.ts';
-import { firstView, type MonitorNode, type MonitorView, press, screen } from '../../src/cluster/monitor.ts';
+import { splitKeys } from '../../src/base/full-screen.ts';
+import { defaultMonitorView, type MonitorNode, type MonitorView, handleMonitorKey, renderMonitor } from '../../src/cluster/monitor.ts';
 import { fourNodes, hpcNode } from '../support/hpc-cluster.ts';
 
 const goldenPath = new URL('../golden/mosmon.txt', import.meta.url);
@@ -37,7 +37,7 @@ describe('the screen', () => {
     const text = screens
       .map(
         ([title, nodes, view, size]) =>
-          `== ${title} ==\n${screen(nodes, { ...firstView, ...view }, size)
+          `== ${title} ==\n${renderMonitor(nodes, { ...defaultMonitorView, ...view }, size)
             .join('\n')
             .trimEnd()}\n`,
       )
@@ -63,7 +63,7 @@ describe('the screen', () => {
     const size = fc.record({ columns: fc.integer({ min: 1, max: 300 }), rows: fc.integer({ min: 1, max: 100 }) });
     fc.assert(
       fc.property(fc.array(node, { maxLength: 300 }), view, size, (nodes, wanted, { columns, rows }) => {
-        const lines = screen(nodes as MonitorNode[], wanted as MonitorView, { columns, rows });
+        const lines = renderMonitor(nodes as MonitorNode[], wanted as MonitorView, { columns, rows });
         expect(lines).toHaveLength(rows);
         for (const line of lines) expect(line).toMatch(new RegExp(`^[ -~]{0,${columns}}$`));
       }),
@@ -73,9 +73,9 @@ describe('the screen', () => {
 
   test('has a taller bar for more load', () => {
     const heights = (loads: readonly number[]) => {
-      const lines = screen(
+      const lines = renderMonitor(
         loads.map((load, index) => hpcNode(index + 1, { load })),
-        { ...firstView, layout: 'tight' },
+        { ...defaultMonitorView, layout: 'tight' },
         paper,
       );
       return loads.map((_, index) => lines.filter((line) => line[9 + index] === '#').length);
@@ -85,11 +85,11 @@ describe('the screen', () => {
 });
 
 describe('keys', () => {
-  const typing = (keys: string, view: MonitorView = firstView, nodes: readonly MonitorNode[] = many(30)): MonitorView | 'quit' => {
+  const typing = (keys: string, view: MonitorView = defaultMonitorView, nodes: readonly MonitorNode[] = many(30)): MonitorView | 'quit' => {
     let now = view;
     let typed: string | undefined;
-    for (const key of keysOf(keys)) {
-      const pressed = press(now, typed, key, nodes);
+    for (const key of splitKeys(keys)) {
+      const pressed = handleMonitorKey(now, typed, key, nodes);
       if (pressed === 'quit') return 'quit';
       if (pressed !== undefined) ({ view: now, typed } = { typed: undefined, ...pressed });
     }
@@ -123,7 +123,7 @@ describe('keys', () => {
     ['\u001b[6~\u001b[5~', { from: 1 }],
     ['x\u001b[1;5P', {}],
   ])('%j', (keys, change) => {
-    expect(typing(keys)).toEqual({ ...firstView, ...change });
+    expect(typing(keys)).toEqual({ ...defaultMonitorView, ...change });
   });
 
   test.each(['q', '\u0003', 'mq'])('%j ends it', (keys) => {
@@ -131,6 +131,6 @@ describe('keys', () => {
   });
 
   test('scrolling in an empty cluster goes nowhere', () => {
-    expect(typing('\u001b[C', firstView, [])).toEqual(firstView);
+    expect(typing('\u001b[C', defaultMonitorView, [])).toEqual(defaultMonitorView);
   });
 });

@@ -1,16 +1,16 @@
-// Tests the rules of membership event by event: who is believed, who is suspected, and how a false report is denied.
+// Tests the membership rules event by event: trust, suspicion and refutation.
 import { describe, expect, test } from 'vitest';
-import { claimsMax, compose } from '../../src/cluster/compose.ts';
-import { type Claim, type Gossip, gossipBytes, gossipBytesMax } from '../../src/cluster/gossip.ts';
-import { type MemberTable, newTable, type Outgoing } from '../../src/cluster/members.ts';
-import { patience, step } from '../../src/cluster/rounds.ts';
+import { maxClaims, composeGossip } from '../../src/cluster/compose.ts';
+import { type Claim, type Gossip, gossipBytes, maxGossipBytes } from '../../src/cluster/gossip.ts';
+import { type MemberTable, newMemberTable, type Outgoing } from '../../src/cluster/members.ts';
+import { failureTimeouts, step } from '../../src/cluster/rounds.ts';
 import { facts } from './facts.ts';
 
 const interval = 1000;
-const random = () => 0.999; // no visits to those who are not alive
+const random = () => 0.999; // never contact members that are not alive
 
 function table(ids = [1, 2, 3]): MemberTable {
-  return newTable('farm', 1, ids, 1000, facts, interval, 0);
+  return newMemberTable('farm', 1, ids, 1000, facts, interval, 0);
 }
 
 function from(sender: number, sequence: number, more: Partial<Gossip> = {}): Gossip {
@@ -56,11 +56,11 @@ describe('a datagram is refused', () => {
     expect(hear(before, from(2, 1, { incarnation: 501 })).refusal).toBeUndefined();
   });
 
-  test('as session if it was recorded before this node started anew, whatever the clocks say', () => {
+  test('as session if recorded before this node restarted, regardless of clocks', () => {
     const recorded = from(2, 5_000_000);
-    const restarted = newTable('farm', 1, [1, 2], 1001, facts, interval, 0);
+    const restarted = newMemberTable('farm', 1, [1, 2], 1001, facts, interval, 0);
     expect(hear(restarted, recorded)).toMatchObject({ refusal: 'session', changes: [] });
-    // Anybody who plays the recording back gets an answer, but only a limited number in a round.
+    // Replays are answered, but rate-limited per round.
     const answers = Array.from({ length: 200 }, () => hear(restarted, recorded).send.length);
     expect(answers.reduce((sum, one) => sum + one, 0)).toBeLessThan(64);
     expect(state(restarted, 2)).toBe('unknown');
@@ -68,14 +68,14 @@ describe('a datagram is refused', () => {
 });
 
 test('two nodes that know nothing of each other know each other after two answers', () => {
-  const [a, b] = [table([1, 2]), newTable('farm', 2, [1, 2], 500, facts, interval, 0)];
+  const [a, b] = [table([1, 2]), newMemberTable('farm', 2, [1, 2], 500, facts, interval, 0)];
   const tables = new Map([
     [1, a],
     [2, b],
   ]);
   const deliver = (sender: number, outgoing: readonly Outgoing[], depth: number): number =>
     outgoing.reduce((most, one) => {
-      const gossip = compose(tables.get(sender)!, one, 0);
+      const gossip = composeGossip(tables.get(sender)!, one, 0);
       const { send } = step(tables.get(one.recipient)!, { kind: 'heard', gossip, from: sender }, 0, random);
       return Math.max(most, deliver(one.recipient, send, depth + 1));
     }, depth);
@@ -85,11 +85,11 @@ test('two nodes that know nothing of each other know each other after two answer
 });
 
 describe('a member', () => {
-  test('that does not answer is asked through others, suspected, and then dead', () => {
+  test('that does not respond is probed indirectly, suspected, then declared dead', () => {
     const ours = table();
     hear(ours, from(2, 1));
     hear(ours, from(3, 1));
-    const { suspect, dead } = patience(3, interval);
+    const { suspect, dead } = failureTimeouts(3, interval);
     const said: string[] = [];
     for (let now = interval; now <= suspect + dead + 4 * interval; now += interval) {
       hear(ours, from(3, 1 + now), now - 1);
@@ -110,7 +110,7 @@ describe('a member', () => {
     }
   });
 
-  test('is asked on behalf of others, who hear of its answer', () => {
+  test('is probed on behalf of others, who get the result', () => {
     const ours = table();
     hear(ours, from(2, 1));
     const asked = hear(ours, from(3, 1, { kind: 'ask', subject: 2 }));
@@ -128,7 +128,7 @@ describe('a member', () => {
     expect(state(ours, 3)).toBe('alive');
   });
 
-  test('that is dead is not revived by old news, but by its own new start', () => {
+  test('that is dead is revived by a restart, not by stale gossip', () => {
     const ours = table();
     hear(ours, from(3, 1));
     hear(ours, from(2, 1, { claims: [claim(3, 'dead')] }), 5000);
@@ -139,7 +139,7 @@ describe('a member', () => {
     expect(state(ours, 3)).toBe('alive');
   });
 
-  test('is asked itself if there is news of it since its death, and hears of the report', () => {
+  test('is probed directly and told of its reported death if newer gossip about it arrives', () => {
     const ours = table();
     hear(ours, from(2, 1, { claims: [claim(3, 'dead')] }), 0);
     const fresh = { id: 3, incarnation: 500, refutation: 0, beat: 3, age: 0, facts };
@@ -147,10 +147,10 @@ describe('a member', () => {
     expect(state(ours, 3)).toBe('dead');
     const { send } = tick(ours, 60_100);
     expect(send).toContainEqual({ kind: 'push', recipient: 3 });
-    expect(compose(ours, { kind: 'push', recipient: 3 }, 60_100).claims[0]).toEqual(claim(3, 'dead'));
+    expect(composeGossip(ours, { kind: 'push', recipient: 3 }, 60_100).claims[0]).toEqual(claim(3, 'dead'));
   });
 
-  test('that has left stays so, whatever others report about that start of it', () => {
+  test('that has left stays so, whatever others report about that incarnation', () => {
     const ours = table();
     hear(ours, from(2, 1));
     expect(hear(ours, from(2, 2, { kind: 'leave' })).changes).toEqual([{ id: 2, from: 'alive', to: 'left' }]);
@@ -181,7 +181,7 @@ describe('this node itself', () => {
     const ours = table();
     hear(ours, from(2, 1, { claims: [rumour] }));
     expect([ours.incarnation, ours.refutation]).toEqual([incarnation, refutation]);
-    if (refutation > 0) expect(compose(ours, { kind: 'push', recipient: 2 }, 0).claims).toContainEqual(claim(1, 'alive', incarnation, refutation));
+    if (refutation > 0) expect(composeGossip(ours, { kind: 'push', recipient: 2 }, 0).claims).toContainEqual(claim(1, 'alive', incarnation, refutation));
   });
 
   test('suspects nobody after it has slept', () => {
@@ -199,20 +199,20 @@ describe('a datagram of this node', () => {
   test("has the node's own entry and the freshest others, and fits into a frame", () => {
     const ours = table(ids);
     for (const id of ids.slice(1)) hear(ours, from(id, 1), id);
-    const gossip = compose(ours, { kind: 'push', recipient: 190 }, 300);
+    const gossip = composeGossip(ours, { kind: 'push', recipient: 190 }, 300);
     expect(gossip.entries.map(({ id }) => id)).toEqual([1, 200, 199, 198, 197, 196, 195, 194, 193, 192, 191, 189, 188, 187, 186]);
     expect(gossip.entries[1]?.age).toBe(100);
-    expect(gossip.claims).toHaveLength(claimsMax);
-    expect(gossipBytes(gossip)).toBeLessThanOrEqual(gossipBytesMax);
+    expect(gossip.claims).toHaveLength(maxClaims);
+    expect(gossipBytes(gossip)).toBeLessThanOrEqual(maxGossipBytes);
   });
 
-  test('passes each claim on a few times, and deaths before newcomers', () => {
+  test('relays each claim a few times, deaths before joins', () => {
     const ours = table(ids);
     for (const id of ids.slice(1, 100)) hear(ours, from(id, 1));
     hear(ours, from(2, 2, { claims: [claim(50, 'dead')] }));
-    expect(compose(ours, { kind: 'push', recipient: 3 }, 0).claims[0]).toEqual(claim(50, 'dead'));
+    expect(composeGossip(ours, { kind: 'push', recipient: 3 }, 0).claims[0]).toEqual(claim(50, 'dead'));
     let rounds = 0;
-    while (compose(ours, { kind: 'push', recipient: 3 }, 0).claims.length > 0 && rounds < 1000) rounds += 1;
+    while (composeGossip(ours, { kind: 'push', recipient: 3 }, 0).claims.length > 0 && rounds < 1000) rounds += 1;
     expect(rounds).toBeGreaterThan(50);
     expect(rounds).toBeLessThan(250);
   });

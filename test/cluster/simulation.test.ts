@@ -1,6 +1,6 @@
 // Simulates a whole cluster on a virtual clock; bench/cluster does so for up to 2,000 nodes.
 import { describe, expect, test } from 'vitest';
-import { patience } from '../../src/cluster/rounds.ts';
+import { failureTimeouts } from '../../src/cluster/rounds.ts';
 import { meanAge, oldestAge, spread, stepsToReach, windowAge } from '../support/ages.ts';
 import { mean, Simulation } from '../support/cluster-simulation.ts';
 
@@ -51,28 +51,28 @@ describe('information', () => {
 });
 
 describe('a cluster', () => {
-  test.each([3, 30, 100])('of %i nodes notices a death everywhere, within the time of patience()', (nodes) => {
+  test.each([3, 30, 100])('of %i nodes detects a failure everywhere within the timeouts', (nodes) => {
     const simulation = new Simulation({ nodes, seed: 5 });
     simulation.run(20_000);
     const since = simulation.now;
     simulation.kill(nodes);
     simulation.run(40_000);
     const found = noticed(simulation, nodes, 'dead', since);
-    const { suspect, dead } = patience(nodes, interval);
+    const { suspect, dead } = failureTimeouts(nodes, interval);
     expect(found).toHaveLength(nodes - 1);
     // A probe comes within some rounds, ticks are up to a round late each time, and the news spreads.
     expect(Math.max(...found)).toBeLessThan(4 * interval + suspect + interval + dead + interval + 3 * interval);
     expect(simulation.events.filter(({ to, id }) => (to === 'dead' || to === 'suspect') && id !== nodes)).toEqual([]);
   });
 
-  test('that loses every twentieth datagram takes no live node for dead', () => {
+  test('declares no live node dead when every twentieth datagram is lost', () => {
     const simulation = new Simulation({ nodes: 30, seed: 6, loss: 0.05 });
     simulation.run(150_000);
     expect(simulation.events.filter(({ to }) => to === 'suspect').length).toBeGreaterThan(0);
     expect(simulation.events.filter(({ to }) => to === 'dead')).toEqual([]);
   });
 
-  test('hears that a node leaves without suspecting it, and takes it back when it starts again', () => {
+  test('handles a clean departure without suspicion, and readmits the node', () => {
     const simulation = new Simulation({ nodes: 30, seed: 7 });
     simulation.run(10_000);
     const since = simulation.now;
@@ -87,13 +87,13 @@ describe('a cluster', () => {
     expect(simulation.node(30).table.live).toHaveLength(29);
   });
 
-  test('finds together with nothing but the map', () => {
+  test('forms from the map alone', () => {
     const simulation = new Simulation({ nodes: 60, seed: 8, settled: false });
     simulation.run(15_000);
     for (const { table } of simulation.nodes) expect(table.live).toHaveLength(59);
   });
 
-  test('that was cut in two comes together again when the network is whole', () => {
+  test('merges again after a network partition', () => {
     const simulation = new Simulation({ nodes: 30, seed: 9 });
     simulation.run(5_000);
     simulation.partition(10);
@@ -105,7 +105,7 @@ describe('a cluster', () => {
     for (const { table } of simulation.nodes) expect(table.live).toHaveLength(29);
   });
 
-  test('in which machines come and go knows in the end which are there', () => {
+  test('converges under churn', () => {
     const simulation = new Simulation({ nodes: 40, seed: 10, loss: 0.02 });
     for (let round = 0; round < 30; round += 1) {
       const id = 1 + ((round * 7) % 40);

@@ -2,11 +2,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
-import { cannotRestore } from '../../src/agent/jobs/checkpoints/compatibility.ts';
+import { restoreIncompatibility } from '../../src/agent/jobs/checkpoints/compatibility.ts';
 import { instructionsOf } from '../../src/agent/jobs/criu/instructions.ts';
-import { type Hosted, hasOutgrownOffer } from '../../src/agent/jobs/job/hosted.ts';
-import { mismatch } from '../../src/agent/jobs/job/versions.ts';
-import { portableTunables, tunablesFor } from '../../src/cluster/instructions.ts';
+import { type HostedJob, hasOutgrownOffer } from '../../src/agent/jobs/job/hosted.ts';
+import { versionMismatch } from '../../src/agent/jobs/job/versions.ts';
+import { portableTunables, tunablesFor } from '../../src/cluster/cpu-features.ts';
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
 import { featuresOfFxsaveJob, featuresOfLimitedJob } from '../../src/cluster/xsave.ts';
 import { versions } from '../support/fake-node.ts';
@@ -27,9 +27,9 @@ test.each([
   ['amx_tile', iceLake, [...iceLake, 'amx_tile']],
 ])('the registers of %s stop a move, a return home and a restore', (registers, from, to) => {
   const reason = `larger XSAVE area (${registers})`;
-  expect(mismatch(node(to), node(from))).toContain(reason);
-  expect(mismatch(node(to), node(from), true)).toContain(reason);
-  expect(cannotRestore(node(to), { spec: { home: 1 } as JobSpec, versions: node(from) }, 1)).toContain(reason);
+  expect(versionMismatch(node(to), node(from))).toContain(reason);
+  expect(versionMismatch(node(to), node(from), true)).toContain(reason);
+  expect(restoreIncompatibility(node(to), { spec: { home: 1 } as JobSpec, versions: node(from) }, 1)).toContain(reason);
 });
 
 test.each([
@@ -39,7 +39,7 @@ test.each([
   ['between equal CPUs with limited instructions', featuresOfLimitedJob(skylake, haswell), skylake],
   ['to an older CPU with XSAVE hidden', featuresOfLimitedJob(skylake, core2), penryn],
 ])('a job moves %s', (_, job, cpu) => {
-  expect(mismatch(node(cpu), node(job))).toBeUndefined();
+  expect(versionMismatch(node(cpu), node(job))).toBeUndefined();
 });
 
 // Only root can read /proc/PID/map_files.
@@ -51,13 +51,13 @@ test.skipIf(process.getuid?.() !== 0).each([
   onTestFinished(() => void child.kill());
   await once(child.stdout, 'data');
   const features = (await instructionsOf([Number(child.pid)], penryn)) ?? penryn;
-  expect(mismatch(node(haswell), node(features))).toEqual(expected);
-  expect(mismatch(node(core2), node(features))).toContain('lacks xsave');
+  expect(versionMismatch(node(haswell), node(features))).toEqual(expected);
+  expect(versionMismatch(node(core2), node(features))).toContain('lacks xsave');
 });
 
 test('a job that starts a program with XSAVE between offer and freeze stays', async () => {
   const offeredFeatures = featuresOfFxsaveJob(penryn);
-  const frozenWith = (now: readonly string[]) => ({ isOfferNarrow: true, offeredFeatures, job: { instructions: async () => now } }) as Hosted;
+  const frozenWith = (now: readonly string[]) => ({ isOfferNarrow: true, offeredFeatures, job: { instructions: async () => now } }) as HostedJob;
   expect(await hasOutgrownOffer(frozenWith(offeredFeatures))).toBe(false);
   expect(await hasOutgrownOffer(frozenWith(penryn))).toBe(true);
 });

@@ -1,14 +1,14 @@
 // Tests which DHCP and BOOTP requests are answered, and the reasons for silence: RFC 2131 section 4.3 as tables.
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
-import { answerDhcp, type DhcpAnswer } from '../../src/dhcp/answer.ts';
+import { answerDhcp, type DhcpDecision } from '../../src/dhcp/answer.ts';
 import { option, readAddress, readText } from '../../src/dhcp/options.ts';
 import type { DhcpPacket } from '../../src/dhcp/packet.ts';
-import type { DhcpAsker, DhcpQuestions, Placement } from '../../src/dhcp/questions.ts';
+import type { DhcpClientIdentity, DhcpCallbacks, Placement } from '../../src/dhcp/callbacks.ts';
 import { farmOf, kernelFile, message, node, noLeases, pxeRom, request, requestedAddress, server, serverIdentifier } from './packets.ts';
 import { verdict } from './verdict.ts';
 
-function replied(said: DhcpAnswer): DhcpPacket {
+function replied(said: DhcpDecision): DhcpPacket {
   if (said.kind !== 'reply') throw new Error(`no reply: ${said.exchange.reason} ${said.exchange.detail}`);
   return said.packet;
 }
@@ -41,7 +41,7 @@ describe('who is answered', () => {
     expect(verdict(asked)).toBe(expected);
   });
 
-  test('a farm whose network is not the one asked from stays silent', () => {
+  test('a request from another network is ignored', () => {
     expect(verdict(message('discover'), { ...farmOf(), server: elsewhere })).toBe('silence wrong-network');
   });
 });
@@ -73,9 +73,9 @@ describe('REQUEST', () => {
   });
 
   test('of an unknown machine is never refused: its address may be another server’s (RFC 2131 4.3.2)', () => {
-    const stranger = { chaddr: Buffer.from('525400999999', 'hex') };
-    expect(verdict(message('request', [own], stranger))).toBe('silence unknown-machine');
-    expect(verdict(message('request', [], { ...stranger, ...bound }))).toBe('silence unknown-machine');
+    const unknownMachine = { chaddr: Buffer.from('525400999999', 'hex') };
+    expect(verdict(message('request', [own], unknownMachine))).toBe('silence unknown-machine');
+    expect(verdict(message('request', [], { ...unknownMachine, ...bound }))).toBe('silence unknown-machine');
   });
 });
 
@@ -88,7 +88,7 @@ describe('a second DHCP server', () => {
     expect(heard).toEqual(['10.11.0.8 10.11.0.99 5']);
   });
 
-  test('is not reported when a stranger takes its offer, but the address counts as used', () => {
+  test('is not reported when an unknown machine takes its offer, but the address counts as used', () => {
     const heard: string[] = [];
     const leases = { ...noLeases, overheard: (address: string) => heard.push(address) };
     expect(verdict(message('request', [theirs, other], { chaddr: Buffer.from('525400999999', 'hex') }), { ...farmOf(), leases })).toBe('silence other-server');
@@ -98,9 +98,9 @@ describe('a second DHCP server', () => {
   test('is not this server at the address of another of its networks', () => {
     const leases = { ...noLeases, overheard: () => expect.unreachable('the address is ours to give') };
     const context = { ...farmOf(), leases };
-    const questions: DhcpQuestions = { ...context.questions, isServer: (address) => address === '10.11.0.99' };
-    expect(verdict(message('request', [theirs, other]), { ...context, questions })).toBe('silence other-server');
-    expect(verdict(message('offer', [theirs], { op: 'reply' }), { ...context, questions })).toBe('silence not-a-request');
+    const questions: DhcpCallbacks = { ...context.callbacks, isServer: (address) => address === '10.11.0.99' };
+    expect(verdict(message('request', [theirs, other]), { ...context, callbacks: questions })).toBe('silence other-server');
+    expect(verdict(message('offer', [theirs], { op: 'reply' }), { ...context, callbacks: questions })).toBe('silence not-a-request');
   });
 
   test('is reported when its own replies arrive here', () => {
@@ -129,21 +129,21 @@ describe('rapid commit (RFC 4039)', () => {
 describe('networks', () => {
   test('without DHCP, or unknown to the farm, get silence', () => {
     const context = farmOf();
-    const questions: DhcpQuestions = { ...context.questions, mode: () => 'off' };
-    expect(verdict(message('discover'), { ...context, questions })).toBe('silence off');
+    const questions: DhcpCallbacks = { ...context.callbacks, mode: () => 'off' };
+    expect(verdict(message('discover'), { ...context, callbacks: questions })).toBe('silence off');
   });
 
   test('a renewal without a relay counts for the network of its address, if the farm has that network', () => {
     const links: string[] = [];
     const context = farmOf();
-    const place: DhcpQuestions['place'] = (asker) => {
-      links.push(asker.link);
+    const place: DhcpCallbacks['place'] = (client) => {
+      links.push(client.link);
       return { kind: 'host', host: node };
     };
-    const questions: DhcpQuestions = { ...context.questions, place, mode: (link) => (link.startsWith('10.') ? 'full' : 'off') };
-    for (const ciaddr of ['10.12.0.5', '192.0.2.7']) answerDhcp(message('request', [], { ciaddr: ipv4(ciaddr) }), { ...context, questions });
-    answerDhcp(message('discover', [], { ciaddr: ipv4('10.12.0.5') }), { ...context, questions });
-    answerDhcp(request([], { ciaddr: ipv4('10.12.0.5') }), { ...context, questions });
+    const questions: DhcpCallbacks = { ...context.callbacks, place, mode: (link) => (link.startsWith('10.') ? 'full' : 'off') };
+    for (const ciaddr of ['10.12.0.5', '192.0.2.7']) answerDhcp(message('request', [], { ciaddr: ipv4(ciaddr) }), { ...context, callbacks: questions });
+    answerDhcp(message('discover', [], { ciaddr: ipv4('10.12.0.5') }), { ...context, callbacks: questions });
+    answerDhcp(request([], { ciaddr: ipv4('10.12.0.5') }), { ...context, callbacks: questions });
     expect(links).toEqual(['10.12.0.5', server, server, server]);
   });
 });
@@ -168,7 +168,7 @@ describe('the other messages', () => {
     expect(verdict(asked)).toBe(expected);
   });
 
-  test('a declined address is named, so that the machine which has it too can be looked for', () => {
+  test('a declined address is reported, so that the conflicting machine can be found', () => {
     expect(answerDhcp(message('decline', [ours, own]), farmOf()).exchange).toMatchObject({ host: node, address: node.address });
   });
 });
@@ -191,18 +191,18 @@ describe('NAK', () => {
 
 describe('the farm is asked about', () => {
   test('the MAC address, the relay and the UUID of the machine', () => {
-    const askers: unknown[] = [];
+    const clients: unknown[] = [];
     const context = farmOf();
     const questions = {
-      ...context.questions,
-      place: (asker: DhcpAsker): Placement => {
-        askers.push(asker);
+      ...context.callbacks,
+      place: (asker: DhcpClientIdentity): Placement => {
+        clients.push(asker);
         return { kind: 'host', host: node };
       },
     };
-    answerDhcp(message('discover', pxeRom, { giaddr: relay }), { ...context, questions });
+    answerDhcp(message('discover', pxeRom, { giaddr: relay }), { ...context, callbacks: questions });
     const client = expect.objectContaining({ firmware: 'bios', loader: 'rom' });
-    expect(askers).toEqual([{ mac: '52:54:00:12:34:56', link: relay, relay, uuid: '00112233-4455-6677-8899-aabbccddeeff', client }]);
+    expect(clients).toEqual([{ mac: '52:54:00:12:34:56', link: relay, relay, uuid: '00112233-4455-6677-8899-aabbccddeeff', client }]);
   });
 
   test('the exchange names the client, its node and its address', () => {

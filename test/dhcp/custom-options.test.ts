@@ -1,12 +1,11 @@
-// Tests the DHCP options of farm.yaml: their names, types and bytes, and the complaints about wrong ones.
-// docs/reference/dhcp-options.md must list the same options.
+// Tests names, types, encoding and validation of farm.yaml's DHCP options. docs/reference/dhcp-options.md must list the same ones.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { FarmError } from '../../src/base/errors.ts';
 import { answerDhcp } from '../../src/dhcp/answer.ts';
-import { optionNames, ownedOptions, parseCustomOption } from '../../src/dhcp/custom-options.ts';
+import { optionNames, reservedOptions, parseCustomOption } from '../../src/dhcp/custom-options.ts';
 import { knownOptions } from '../../src/dhcp/known-options.ts';
 import { optionTypes } from '../../src/dhcp/option-values.ts';
 import { option } from '../../src/dhcp/options.ts';
@@ -76,7 +75,7 @@ test.each([
   ['vendor-x', { code: 0.5, type: 'u16', value: 5 }, '0.5 is no option code'],
   ['ntp-servers', { code: 43, value: '10.0.0.1' }, 'option "ntp-servers" has the code 42'],
   ['ntp-servers', { value: '10.0.0.1', always: 'yes' }, '"always" is true or false'],
-] as const)('%s: %j is refused', (name, value, complaint) => {
+] as const)('%s: %j is refused', (name, value, errorText) => {
   let error: unknown;
   try {
     parseCustomOption(name, value);
@@ -84,7 +83,7 @@ test.each([
     error = thrown;
   }
   expect(error).toBeInstanceOf(FarmError);
-  expect(error).toMatchObject({ code: 'dhcp.option', message: expect.stringContaining(complaint), hint: expect.any(String) });
+  expect(error).toMatchObject({ code: 'dhcp.option', message: expect.stringContaining(errorText), hint: expect.any(String) });
 });
 
 test('any name and value is read as an option or refused with a FarmError', () => {
@@ -93,7 +92,7 @@ test('any name and value is read as an option or refused with a FarmError', () =
     fc.property(names, fc.anything(), (name, value) => {
       try {
         const made = parseCustomOption(name, value);
-        expect(ownedOptions.has(made.code)).toBe(false);
+        expect(reservedOptions.has(made.code)).toBe(false);
       } catch (error) {
         if (!(error instanceof FarmError)) throw error;
       }
@@ -130,17 +129,17 @@ describe('the options of farm.yaml in replies', () => {
     expect(value(message('discover'), farm(ntp), 42)).toBe('0a0b0001');
     expect(value(request([]), farm(['time-servers', { value: '10.11.0.1', always: true }]), 4)).toBe('0a0b0001');
   });
-  test('stand in place of those that follow from the network', () => {
+  test('override those derived from the network', () => {
     expect(value(message('discover', [wants(3)]), farm(['routers', '10.11.0.9']), 3)).toBe('0a0b0009');
     expect(value(message('discover', [wants(58)]), farm(['t1', 7]), 58)).toBe('00000007');
   });
-  test('have a renewal time only if the lease has an end', () => {
+  test('have a renewal time only for finite leases', () => {
     expect(value(message('inform', [wants(58)], { ciaddr: node.address }), farm(['t1', 7]), 58)).toBeUndefined();
   });
   test('have 66 and 67 only for clients without a boot file of the farm', () => {
     const written: [string, unknown][] = [['tftp-server-name', 'phones.lan'], ['boot-file-name', 'phone.cfg']]; // biome-ignore format: a pair
     const booting = farm(...written);
-    const others = { ...booting, questions: { ...booting.questions, bootFile: () => undefined } };
+    const others = { ...booting, callbacks: { ...booting.callbacks, bootFile: () => undefined } };
     const asked = message('discover', [...pxeRom, wants(66, 67)]);
     const text = (code: number, context: typeof booting) => Buffer.from(value(asked, context, code) ?? '', 'hex').toString();
     expect([text(66, others), text(67, others)]).toEqual(['phones.lan', 'phone.cfg\0']);
@@ -159,12 +158,12 @@ describe('docs/reference/dhcp-options.md', () => {
 
   test('has every option that can be set, with its type and its other names', () => {
     const expected = knownOptions
-      .filter(({ code }) => !ownedOptions.has(code))
+      .filter(({ code }) => !reservedOptions.has(code))
       .map(({ code, name, type, aliases }) => `| ${code} | \`${name}\` | ${type} | ${aliases.map((alias) => `\`${alias}\``).join(', ')} |`);
     expect(rows.filter((row) => /^\| \d+ \| `[^`]+` \| [a-z]/.test(row))).toEqual(expected);
   });
   test('has every option that cannot, with the reason', () => {
-    const expected = [...ownedOptions].map(([code, reason]) => `| ${code} | ${reason} |`);
+    const expected = [...reservedOptions].map(([code, reason]) => `| ${code} | ${reason} |`);
     expect(rows.filter((row) => expected.includes(row))).toEqual(expected);
   });
   test('has every type', () => {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { answerDhcp } from '../../src/dhcp/answer.ts';
 import { parseCustomOption } from '../../src/dhcp/custom-options.ts';
-import { firmwareFault } from '../../src/dhcp/firmware-options.ts';
+import { uefiRejectionReason } from '../../src/dhcp/firmware-options.ts';
 import { knownOptions, type OptionType } from '../../src/dhcp/known-options.ts';
 import { optionBytes } from '../../src/dhcp/option-values.ts';
 import { decodePacket, encodePacket } from '../../src/dhcp/packet.ts';
@@ -21,7 +21,7 @@ test.each([
   [252, '', undefined],
   [32, '0a0b0001', 'some versions want one byte where an address belongs'],
 ])('option %i with the value "%s": %s', (code, hex, fault) => {
-  expect(firmwareFault(code, Buffer.from(hex, 'hex'))).toBe(fault);
+  expect(uefiRejectionReason(code, Buffer.from(hex, 'hex'))).toBe(fault);
 });
 
 const samples: Readonly<Record<OptionType, unknown>> = {
@@ -44,7 +44,7 @@ const samples: Readonly<Record<OptionType, unknown>> = {
 test('every known option of its own type is taken, but for the router solicitation address', () => {
   const refused = knownOptions.filter(({ code, type }) => {
     const value = optionBytes(type, samples[type]);
-    return typeof value === 'string' || firmwareFault(code, value) !== undefined;
+    return typeof value === 'string' || uefiRejectionReason(code, value) !== undefined;
   });
   expect(refused.map(({ code }) => code)).toEqual([32]);
 });

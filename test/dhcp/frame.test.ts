@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { ipv4, ipv4FromBytes, mac, macBytes } from '../../src/base/addresses.ts';
-import { encodeUdpFrame, longestFramePayload, type UdpFrame } from '../../src/dhcp/frame.ts';
+import { encodeUdpFrame, maxFramePayloadBytes, type UdpFrame } from '../../src/dhcp/frame.ts';
 
 const template: UdpFrame = {
   toHardware: macBytes(mac('52:54:00:12:34:56')),
@@ -76,8 +76,8 @@ test('an odd length is summed as if a zero followed', () => {
   expect(onesSum(Buffer.concat([pseudo, odd.subarray(34)]))).toBe(0xffff);
 });
 
-test('what fits into no frame, and a hardware address that is none, are refused', () => {
-  expect(encodeUdpFrame({ ...template, payload: Buffer.alloc(longestFramePayload) })).toHaveLength(1514);
-  expect(() => encodeUdpFrame({ ...template, payload: Buffer.alloc(longestFramePayload + 1) })).toThrow(expect.objectContaining({ code: 'frame.field' }));
+test('an oversized payload and an invalid hardware address are rejected', () => {
+  expect(encodeUdpFrame({ ...template, payload: Buffer.alloc(maxFramePayloadBytes) })).toHaveLength(1514);
+  expect(() => encodeUdpFrame({ ...template, payload: Buffer.alloc(maxFramePayloadBytes + 1) })).toThrow(expect.objectContaining({ code: 'frame.field' }));
   expect(() => encodeUdpFrame({ ...template, toHardware: Buffer.alloc(8) })).toThrow(expect.objectContaining({ code: 'frame.field' }));
 });

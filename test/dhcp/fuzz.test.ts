@@ -61,7 +61,7 @@ test('noise is read or refused', { timeout }, () => {
   );
 });
 
-test('whatever is read can be written again, but for a name without room for its NUL', { timeout }, () => {
+test('decoded packets can be re-encoded, unless a name leaves no space for its NUL', { timeout }, () => {
   fc.assert(
     fc.property(mutated, (datagram) => {
       wireErrorOrNothing(() => {

@@ -1,5 +1,4 @@
-// Tests the answers to datagrams of real firmware and clients, against the texts in test/golden/dhcp.
-// The datagrams were captured (*.pcap) or written down from a client's source (*.hex). UPDATE_GOLDEN=1 writes the expected texts anew.
+// Compares replies to real clients' datagrams, captured (*.pcap) or transcribed from source (*.hex), with test/golden/dhcp. UPDATE_GOLDEN=1 regenerates the expected texts.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { ipv4Any } from '../../src/base/addresses.ts';
@@ -19,7 +18,7 @@ function farmOfCapture(name: string): DhcpContext {
   return {
     ...farmOf(),
     server,
-    questions: {
+    callbacks: {
       place: () => ({ kind: 'host', host }),
       mode: () => (proxy === undefined ? 'full' : 'proxy'),
       isServer: (address) => address === server,

@@ -157,7 +157,7 @@ describe('encoding', () => {
     expect(decodePacket(bytes).options.get(67)).toEqual(value);
   });
 
-  test.each([254, 255, 256, 510, 511])('a value of %i bytes takes the room that is reckoned for it', (length) => {
+  test.each([254, 255, 256, 510, 511])('a value of %i bytes has the computed encoded size', (length) => {
     const packet = request([[67, Buffer.alloc(length)]]);
     expect(encodePacket(packet).length).toBe(Math.max(300, datagramLength(packet.options)));
   });

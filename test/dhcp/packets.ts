@@ -3,7 +3,7 @@ import { type Ipv4, ipv4, ipv4Any, macBytes, parseMac } from '../../src/base/add
 import type { DhcpContext } from '../../src/dhcp/answer.ts';
 import { addressesValue, option, textValue, u8Value } from '../../src/dhcp/options.ts';
 import type { DhcpPacket } from '../../src/dhcp/packet.ts';
-import type { BootFile, DhcpHost, Leases, Placement } from '../../src/dhcp/questions.ts';
+import type { BootFile, DhcpHost, Leases, Placement } from '../../src/dhcp/callbacks.ts';
 
 export const nodeMac = parseMac('52:54:00:12:34:56')!;
 export const server = ipv4('10.11.0.1');
@@ -31,16 +31,16 @@ export const noLeases: Leases = {
   offered: () => undefined,
   release: () => false,
   decline: () => false,
-  overheard: () => {},
+  recordForeignLease: () => {},
 };
 
-/** Returns a farm that knows one machine and boots every client from `bootFile`; other machines are placed by `strangers`. */
-export function farmOf(host: DhcpHost = node, bootFile: BootFile | undefined = undefined, strangers: Placement = stranger): DhcpContext {
+/** Returns a farm that knows one machine and boots every client from `bootFile`; other machines are placed by `unknownMachines`. */
+export function farmOf(host: DhcpHost = node, bootFile: BootFile | undefined = undefined, unknownMachines: Placement = unknownMachine): DhcpContext {
   return {
     server,
     names: ['head'],
-    questions: {
-      place: (asker) => (asker.mac === nodeMac ? { kind: 'host', host } : strangers),
+    callbacks: {
+      place: (client) => (client.mac === nodeMac ? { kind: 'host', host } : unknownMachines),
       bootFile: () => bootFile,
       mode: () => 'full',
       isServer: (address) => address === server,
@@ -51,7 +51,7 @@ export function farmOf(host: DhcpHost = node, bootFile: BootFile | undefined = u
   };
 }
 
-const stranger: Placement = { kind: 'nobody', reason: 'unknown-machine', detail: 'nobody has registered it' };
+const unknownMachine: Placement = { kind: 'nobody', reason: 'unknown-machine', detail: 'nobody has registered it' };
 
 export function request(options: readonly (readonly [number, Buffer])[], fields: Partial<DhcpPacket> = {}): DhcpPacket {
   return {

@@ -6,7 +6,7 @@ import { answerDhcp, type DhcpContext } from '../../src/dhcp/answer.ts';
 import { option, readText, subOptions, textValue } from '../../src/dhcp/options.ts';
 import { type DhcpPacket, decodePacket, encodePacket } from '../../src/dhcp/packet.ts';
 import { bootClient } from '../../src/dhcp/pxe.ts';
-import type { BootFile, LeaseClaim } from '../../src/dhcp/questions.ts';
+import type { BootFile, LeaseClaim } from '../../src/dhcp/callbacks.ts';
 import {
   efiRom,
   farmOf,
@@ -44,9 +44,9 @@ const routeTo = (asked: DhcpPacket, context: DhcpContext = farmOf(node, kernelFi
 /** A farm that boots each firmware from a file that fits it. */
 function farmByClient(file: (client: ReturnType<typeof bootClient>) => BootFile | undefined): DhcpContext {
   const context = farmOf();
-  return { ...context, questions: { ...context.questions, bootFile: file } };
+  return { ...context, callbacks: { ...context.callbacks, bootFile: file } };
 }
-const proxy = (context: DhcpContext): DhcpContext => ({ ...context, questions: { ...context.questions, mode: () => 'proxy' } });
+const proxy = (context: DhcpContext): DhcpContext => ({ ...context, callbacks: { ...context.callbacks, mode: () => 'proxy' } });
 
 test('option 93 decides, not the numbers in option 60; a client without it is a BIOS', () => {
   expect(bootClient(message('discover', [vendor('PXEClient:Arch:00000:UNDI:002001'), architecture(7)])).firmware).toBe('efi-x64');
@@ -97,7 +97,7 @@ test('option 43 has neither boot servers (8) nor menus (9, 10), which would over
 test('option 43 has a menu for the Raspberry Pi, which boots with nothing else', () => {
   const asked = message('discover', [vendor('PXEClient:Arch:00000:UNDI:002001'), architecture(0)], { chaddr: Buffer.from('b827ebe8271e', 'hex') });
   const context = farmByClient(() => kernelFile);
-  const { options } = replyTo(asked, { ...context, questions: { ...context.questions, place: () => ({ kind: 'host', host: node }) } });
+  const { options } = replyTo(asked, { ...context, callbacks: { ...context.callbacks, place: () => ({ kind: 'host', host: node }) } });
   const parts = subOptions(options.get(43) ?? Buffer.alloc(0));
   expect([...parts.keys()]).toEqual([6, 10, 9]);
   expect(parts.get(9)?.toString('latin1')).toBe('\0\0\x11Raspberry Pi Boot');
@@ -124,7 +124,7 @@ test('option 175 says what this iPXE can do; Etherboot’s container is 150', ()
   expect(bootClient(message('discover', [vendor('Etherboot-5.4'), [150, Buffer.from('af05018086100e', 'hex')]])).loader).toBe('etherboot');
 });
 
-test('iPXE is never handed itself, whatever marks it has', () => {
+test('iPXE is never chainloaded into itself, however it identifies', () => {
   const context = farmByClient((client) => (client.loader === 'ipxe' ? { kind: 'url', url } : kernelFile));
   for (const mark of [
     [option.userClass, Buffer.from('iPXE')],
@@ -135,7 +135,7 @@ test('iPXE is never handed itself, whatever marks it has', () => {
   }
 });
 
-test('a node has one address through all its stages, however they call themselves', () => {
+test('a node keeps one address through all boot stages, however they identify', () => {
   const stages: readonly (readonly Pair[])[] = [
     pxeRom,
     [...pxeRom, [option.ipxe, Buffer.from('130101', 'hex')], [61, Buffer.from('01525400123456', 'hex')]],
@@ -153,7 +153,7 @@ test('a machine that leases its address keeps it, though its iPXE sends option 6
     return { kind: 'full', why: '' } as const;
   };
   const context = farmOf();
-  const leasing: DhcpContext = { ...context, leases: { ...noLeases, offer }, questions: { ...context.questions, place: () => ({ kind: 'pool', pool }) } };
+  const leasing: DhcpContext = { ...context, leases: { ...noLeases, offer }, callbacks: { ...context.callbacks, place: () => ({ kind: 'pool', pool }) } };
   for (const options of [pxeRom, [[61, Buffer.from('01525400123456', 'hex')] as const]]) answerDhcp(message('discover', options), leasing);
   expect([...keys]).toEqual(['01525400123456']);
 });
@@ -161,20 +161,20 @@ test('a machine that leases its address keeps it, though its iPXE sends option 6
 test('a client over InfiniBand has no hardware address: it is known by its identifier, and answered by broadcast', () => {
   const identifier: Pair = [61, Buffer.from('ff00000000000002000002c9000002c90300001232', 'hex')];
   const context = farmOf();
-  const questions: DhcpContext['questions'] = {
-    ...context.questions,
-    place: (asker) => (asker.clientId?.equals(identifier[1]) ? { kind: 'host', host: node } : { kind: 'nobody', reason: 'unknown-machine', detail: '' }),
+  const questions: DhcpContext['callbacks'] = {
+    ...context.callbacks,
+    place: (client) => (client.clientId?.equals(identifier[1]) ? { kind: 'host', host: node } : { kind: 'nobody', reason: 'unknown-machine', detail: '' }),
   };
   const fields = { htype: 32, chaddr: Buffer.alloc(0) };
   const asked = message('discover', [identifier], fields);
-  expect(verdict(asked, { ...context, questions })).toBe('OFFER 10.11.0.7');
-  expect(routeTo(asked, { ...context, questions })).toEqual({ kind: 'broadcast' });
+  expect(verdict(asked, { ...context, callbacks: questions })).toBe('OFFER 10.11.0.7');
+  expect(routeTo(asked, { ...context, callbacks: questions })).toEqual({ kind: 'broadcast' });
   expect(
-    bytesTo(asked, { ...context, questions })
+    bytesTo(asked, { ...context, callbacks: questions })
       .subarray(0, 3)
       .toString('hex'),
   ).toBe('022000');
-  expect(verdict(message('discover', [[97, Buffer.alloc(17, 1)]], fields), { ...context, questions })).toBe('silence no-mac');
+  expect(verdict(message('discover', [[97, Buffer.alloc(17, 1)]], fields), { ...context, callbacks: questions })).toBe('silence no-mac');
 });
 
 test('the boot file of a registered machine fits the client that asks, HTTP boot too', () => {
@@ -206,7 +206,7 @@ test('option 82 comes back unchanged, the last before the end, even if it is emp
   }
 });
 
-test('a client without an address and without the broadcast flag is sent a frame, not an ARP question', () => {
+test('a client without address or broadcast flag gets a raw frame, without ARP', () => {
   expect(routeTo(message('discover'))).toEqual({ kind: 'unconfigured', address: node.address });
   expect(routeTo(message('discover', [], { flags: 0x8000 }))).toEqual({ kind: 'broadcast' });
 });
@@ -285,7 +285,7 @@ test('iPXE that takes no proxy’s offer after its ACK is told at 4011, and a fu
   expect(replyTo(message('discover', ipxe), proxy(farmOf(node, scriptUrl))).options.has(175)).toBe(false);
 });
 
-test('a ROM that a switch kept waiting is answered however long it has asked', () => {
+test('a ROM delayed by a switch is answered however long it has been retrying', () => {
   for (const secs of [0, 60, 65535]) expect(verdict(message('discover', pxeRom, { secs }))).toBe('OFFER 10.11.0.7');
 });
 
@@ -294,12 +294,12 @@ test('a second server is noticed by the clients that take its offers', () => {
   expect(exchange).toMatchObject({ event: 'dhcp.other-server', otherServer: '10.11.0.99', address: '10.11.0.50' });
 });
 
-test('the lease of a node’s root has no end and no T1, so that nothing takes it away', () => {
+test('a node’s lease is infinite and has no T1, so that it cannot lose its root', () => {
   const { options } = replyTo(message('request', [requestedAddress(node.address), wants(51, 58, 59)]));
   expect([options.get(51)?.toString('hex'), options.has(58), options.has(59)]).toEqual(['ffffffff', false, false]);
 });
 
-test('replies to machines without an address go past the server’s ARP table', () => {
+test('replies to machines without an address bypass the ARP table', () => {
   for (const flags of [0, 0x8000]) expect(routeTo(message('discover', [], { flags }))?.kind).not.toBe('unicast');
 });
 

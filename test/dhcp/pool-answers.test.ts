@@ -4,7 +4,7 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp, type DhcpContext } from '../../src/dhcp/answer.ts';
 import { LeaseTable } from '../../src/dhcp/leases/lease-table.ts';
 import { option, readU32, textValue } from '../../src/dhcp/options.ts';
-import type { LeaseClaim, LeaseGrant, LeaseOffer, Leases, Pool } from '../../src/dhcp/questions.ts';
+import type { LeaseClaim, LeaseGrant, LeaseOffer, Leases, Pool } from '../../src/dhcp/callbacks.ts';
 import { farmOf, message, node, noLeases, request, requestedAddress, server, serverIdentifier, wants } from './packets.ts';
 import { verdict } from './verdict.ts';
 
@@ -19,7 +19,7 @@ const pool: Pool = {
   host: network,
 };
 const leased = ipv4('10.11.0.120');
-const stranger = { chaddr: Buffer.from('525400999999', 'hex') };
+const unknownMachine = { chaddr: Buffer.from('525400999999', 'hex') };
 const identifier: readonly [number, Buffer] = [option.clientIdentifier, Buffer.from('ff0001', 'hex')];
 const rapid: readonly [number, Buffer] = [option.rapidCommit, Buffer.alloc(0)];
 
@@ -35,53 +35,53 @@ const own = requestedAddress(leased);
 const ours = serverIdentifier(server);
 
 test.each([
-  ['DISCOVER', message('discover', [], stranger), offered, 'OFFER 10.11.0.120'],
-  ['DISCOVER while the address is probed', message('discover', [], stranger), offers({ kind: 'wait', why: 'w' }), 'silence probing'],
-  ['DISCOVER when all are taken', message('discover', [], stranger), offers({ kind: 'full', why: 'f' }), 'silence pool-full'],
-  ['DISCOVER with rapid commit', message('discover', [rapid], stranger), offered, 'ACK 10.11.0.120'],
-  ['DISCOVER from a network that is not the pool’s', message('discover', [], { ...stranger, giaddr: ipv4('10.99.0.1') }), offered, 'silence wrong-network'],
-  ['SELECTING', message('request', [ours, own], stranger), granted, 'ACK 10.11.0.120'],
-  ['SELECTING us without an address', message('request', [ours], stranger), { ...granted, offered: () => leased }, 'ACK 10.11.0.120'],
-  ['SELECTING us without an address or an offer', message('request', [ours], stranger), granted, 'silence no-address'],
-  ['SELECTING what was never offered', message('request', [ours, own], stranger), grants({ kind: 'unknown' }), 'NAK no-lease'],
-  ['INIT-REBOOT', message('request', [own], stranger), granted, 'ACK 10.11.0.120'],
-  ['INIT-REBOOT of another’s address', message('request', [own], stranger), grants({ kind: 'refused', why: 'n1 has it' }), 'NAK wrong-address'],
-  ['INIT-REBOOT without a record', message('request', [own], stranger), grants({ kind: 'unknown' }), 'silence no-lease'],
-  ['INIT-REBOOT on the wrong network', message('request', [requestedAddress('192.168.1.5')], stranger), granted, 'NAK wrong-network'],
-  ['INIT-REBOOT with a node’s address', message('request', [requestedAddress(node.address)], stranger), granted, 'NAK wrong-address'],
-  ['RENEWING', message('request', [], { ...stranger, ciaddr: leased }), granted, 'ACK 10.11.0.120'],
-  ['RENEWING without a record', message('request', [], { ...stranger, ciaddr: leased }), grants({ kind: 'unknown' }), 'silence no-lease'],
-  ['RENEWING what has gone to another', message('request', [], { ...stranger, ciaddr: leased }), grants({ kind: 'refused', why: 'x' }), 'NAK wrong-address'],
-  ['a REQUEST of nothing', message('request', [], stranger), granted, 'silence no-address'],
-  ['INFORM', message('inform', [], { ...stranger, ciaddr: ipv4('10.11.0.44') }), {}, 'ACK 0.0.0.0'],
-  ['DECLINE of its own', message('decline', [ours, own], stranger), { decline: () => true }, 'heard dhcp.decline'],
-  ['DECLINE of what it never had', message('decline', [ours, own], stranger), {}, 'silence no-lease'],
-  ['DECLINE of nothing', message('decline', [ours], stranger), { decline: () => true }, 'silence no-address'],
-  ['RELEASE', message('release', [ours], { ...stranger, ciaddr: leased }), { release: () => true }, 'heard dhcp.release'],
-  ['RELEASE of what it never had', message('release', [ours], { ...stranger, ciaddr: leased }), {}, 'silence no-lease'],
-  ['BOOTP', request([], stranger), offered, 'BOOTP 10.11.0.120'],
-  ['BOOTP when all are taken', request([], stranger), offers({ kind: 'full', why: 'f' }), 'silence pool-full'],
-  ['BOOTP that calls another server', request([], { ...stranger, sname: 'otherhost' }), offered, 'silence other-server'],
-  ['BOOTP from a network that is not the pool’s', request([], { ...stranger, giaddr: ipv4('10.99.0.1') }), offered, 'silence wrong-network'],
+  ['DISCOVER', message('discover', [], unknownMachine), offered, 'OFFER 10.11.0.120'],
+  ['DISCOVER while the address is probed', message('discover', [], unknownMachine), offers({ kind: 'wait', why: 'w' }), 'silence probing'],
+  ['DISCOVER when all are taken', message('discover', [], unknownMachine), offers({ kind: 'full', why: 'f' }), 'silence pool-full'],
+  ['DISCOVER with rapid commit', message('discover', [rapid], unknownMachine), offered, 'ACK 10.11.0.120'],
+  ['DISCOVER from a network that is not the pool’s', message('discover', [], { ...unknownMachine, giaddr: ipv4('10.99.0.1') }), offered, 'silence wrong-network'],
+  ['SELECTING', message('request', [ours, own], unknownMachine), granted, 'ACK 10.11.0.120'],
+  ['SELECTING us without an address', message('request', [ours], unknownMachine), { ...granted, offered: () => leased }, 'ACK 10.11.0.120'],
+  ['SELECTING us without an address or an offer', message('request', [ours], unknownMachine), granted, 'silence no-address'],
+  ['SELECTING what was never offered', message('request', [ours, own], unknownMachine), grants({ kind: 'unknown' }), 'NAK no-lease'],
+  ['INIT-REBOOT', message('request', [own], unknownMachine), granted, 'ACK 10.11.0.120'],
+  ['INIT-REBOOT of another’s address', message('request', [own], unknownMachine), grants({ kind: 'refused', why: 'n1 has it' }), 'NAK wrong-address'],
+  ['INIT-REBOOT without a record', message('request', [own], unknownMachine), grants({ kind: 'unknown' }), 'silence no-lease'],
+  ['INIT-REBOOT on the wrong network', message('request', [requestedAddress('192.168.1.5')], unknownMachine), granted, 'NAK wrong-network'],
+  ['INIT-REBOOT with a node’s address', message('request', [requestedAddress(node.address)], unknownMachine), granted, 'NAK wrong-address'],
+  ['RENEWING', message('request', [], { ...unknownMachine, ciaddr: leased }), granted, 'ACK 10.11.0.120'],
+  ['RENEWING without a record', message('request', [], { ...unknownMachine, ciaddr: leased }), grants({ kind: 'unknown' }), 'silence no-lease'],
+  ['RENEWING what has gone to another', message('request', [], { ...unknownMachine, ciaddr: leased }), grants({ kind: 'refused', why: 'x' }), 'NAK wrong-address'],
+  ['a REQUEST of nothing', message('request', [], unknownMachine), granted, 'silence no-address'],
+  ['INFORM', message('inform', [], { ...unknownMachine, ciaddr: ipv4('10.11.0.44') }), {}, 'ACK 0.0.0.0'],
+  ['DECLINE of its own', message('decline', [ours, own], unknownMachine), { decline: () => true }, 'heard dhcp.decline'],
+  ['DECLINE of what it never had', message('decline', [ours, own], unknownMachine), {}, 'silence no-lease'],
+  ['DECLINE of nothing', message('decline', [ours], unknownMachine), { decline: () => true }, 'silence no-address'],
+  ['RELEASE', message('release', [ours], { ...unknownMachine, ciaddr: leased }), { release: () => true }, 'heard dhcp.release'],
+  ['RELEASE of what it never had', message('release', [ours], { ...unknownMachine, ciaddr: leased }), {}, 'silence no-lease'],
+  ['BOOTP', request([], unknownMachine), offered, 'BOOTP 10.11.0.120'],
+  ['BOOTP when all are taken', request([], unknownMachine), offers({ kind: 'full', why: 'f' }), 'silence pool-full'],
+  ['BOOTP that calls another server', request([], { ...unknownMachine, sname: 'otherhost' }), offered, 'silence other-server'],
+  ['BOOTP from a network that is not the pool’s', request([], { ...unknownMachine, giaddr: ipv4('10.99.0.1') }), offered, 'silence wrong-network'],
 ] as const)('%s', (_, asked, leases, expected) => {
   expect(verdict(asked, farm(leases))).toBe(expected);
 });
 
 test.each([
-  ['an offer', message('discover', [], stranger), false],
-  ['an ACK', message('request', [ours, own], stranger), true],
-  ['an ACK by rapid commit', message('discover', [rapid], stranger), true],
-  ['a reply by BOOTP', request([], stranger), true],
+  ['an offer', message('discover', [], unknownMachine), false],
+  ['an ACK', message('request', [ours, own], unknownMachine), true],
+  ['an ACK by rapid commit', message('discover', [rapid], unknownMachine), true],
+  ['a reply by BOOTP', request([], unknownMachine), true],
   ['a reply by BOOTP to a registered machine', request([]), false],
-  ['the answer to INFORM', message('inform', [], { ...stranger, ciaddr: leased }), false],
-  ['a NAK', message('request', [requestedAddress('192.168.1.5')], stranger), false],
+  ['the answer to INFORM', message('inform', [], { ...unknownMachine, ciaddr: leased }), false],
+  ['a NAK', message('request', [requestedAddress('192.168.1.5')], unknownMachine), false],
   ['an ACK to a registered machine', message('request', [requestedAddress(node.address)]), false],
 ] as const)('a reply that promises a lease is marked to wait for the disk: %s', (_, asked, commits) => {
   expect(answerDhcp(asked, farm({ ...offered, ...granted }))).toMatchObject({ kind: 'reply', commits });
 });
 
 test('the reply has the lease’s time, its network, no name and no node', () => {
-  const said = answerDhcp(message('discover', [wants(1, 3, 12, 15, 58, 59)], stranger), farm(offered));
+  const said = answerDhcp(message('discover', [wants(1, 3, 12, 15, 58, 59)], unknownMachine), farm(offered));
   if (said.kind !== 'reply') throw new Error('silence');
   expect([...said.packet.options.keys()]).toEqual([53, 54, 51, 1, 3, 15, 58, 59]);
   expect([51, 58, 59].map((code) => readU32(said.packet.options, code))).toEqual([600, 300, 525]);
@@ -91,7 +91,7 @@ test('the reply has the lease’s time, its network, no name and no node', () =>
 test('a client that names us and no address gets the one that it was offered', () => {
   const context = { ...farm(), leases: new LeaseTable(() => false) };
   const other = { chaddr: Buffer.from('525400888888', 'hex') };
-  const said = [stranger, other, stranger, other].map((who, turn) =>
+  const said = [unknownMachine, other, unknownMachine, other].map((who, turn) =>
     verdict(turn < 2 ? message('discover', [], who) : message('request', [ours], who), context),
   );
   expect(said).toEqual(['OFFER 10.11.0.100', 'OFFER 10.11.0.101', 'ACK 10.11.0.100', 'ACK 10.11.0.101']);
@@ -100,7 +100,7 @@ test('a client that names us and no address gets the one that it was offered', (
 test('a BOOTP client has its address at once and for good, and no later client gets it', () => {
   const table = new LeaseTable(() => false);
   const context = { ...farm(), leases: table };
-  const asked = request([], stranger);
+  const asked = request([], unknownMachine);
   const first = answerDhcp(asked, context);
   expect(first).toMatchObject({
     kind: 'reply',
@@ -116,7 +116,7 @@ test('a BOOTP client has its address at once and for good, and no later client g
 
 test('a lease without end has no T1', () => {
   const said = answerDhcp(
-    message('discover', [wants(58, 59)], stranger),
+    message('discover', [wants(58, 59)], unknownMachine),
     farm(offers({ kind: 'address', address: leased, seconds: Number.POSITIVE_INFINITY })),
   );
   expect(said.kind === 'reply' && [...said.packet.options.keys()]).toEqual([53, 54, 51, 1]);
@@ -129,7 +129,7 @@ describe('a client is known', () => {
       seen = claim;
       return { kind: 'full', why: '' };
     };
-    answerDhcp(message('discover', options, { ...stranger, ...fields }), farm({ offer }));
+    answerDhcp(message('discover', options, { ...unknownMachine, ...fields }), farm({ offer }));
     if (seen === undefined) return undefined;
     const { pool: _, ...claim } = seen;
     return claim;

@@ -4,7 +4,7 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp, type DhcpContext } from '../../src/dhcp/answer.ts';
 import { option, readAddress, readText, textValue } from '../../src/dhcp/options.ts';
 import { type DhcpPacket, decodePacket, encodePacket } from '../../src/dhcp/packet.ts';
-import type { BootFile } from '../../src/dhcp/questions.ts';
+import type { BootFile } from '../../src/dhcp/callbacks.ts';
 import {
   efiRom,
   farmOf,
@@ -29,7 +29,7 @@ const told = { ciaddr: ipv4('10.11.0.77') };
 
 function proxy(bootFile: BootFile | undefined = kernelFile, port: 67 | 4011 = 67): DhcpContext {
   const context = farmOf(node, bootFile);
-  return { ...context, port, questions: { ...context.questions, mode: () => 'proxy' } };
+  return { ...context, port, callbacks: { ...context.callbacks, mode: () => 'proxy' } };
 }
 
 function reply(asked: DhcpPacket, context: DhcpContext): { readonly packet: DhcpPacket; readonly route: string; readonly event: string } {
@@ -57,7 +57,7 @@ describe('port 67', () => {
     expect(verdict(asked, proxy())).toBe(expected);
   });
 
-  test('a machine without a boot file gets silence, so that it goes on to boot from its disk', () => {
+  test('a machine without a boot file gets no reply, so that it boots from disk', () => {
     expect(verdict(message('discover', pxeRom), farmOfNothing())).toBe('silence no-boot-file');
     expect(verdict(message('discover', httpRom), proxy(kernelFile))).toBe('silence no-boot-file');
   });
@@ -67,7 +67,7 @@ describe('port 67', () => {
       throw new Error('the other server is meant to be there');
     };
     expect(
-      verdict(message('request', [serverIdentifier('10.11.0.99'), requestedAddress('10.11.0.77')]), { ...proxy(), leases: { ...noLeases, overheard } }),
+      verdict(message('request', [serverIdentifier('10.11.0.99'), requestedAddress('10.11.0.77')]), { ...proxy(), leases: { ...noLeases, recordForeignLease: overheard } }),
     ).toBe('silence proxy');
   });
 
@@ -115,7 +115,7 @@ describe('port 67', () => {
 
 function farmOfNothing(): DhcpContext {
   const context = proxy();
-  return { ...context, questions: { ...context.questions, bootFile: () => undefined } };
+  return { ...context, callbacks: { ...context.callbacks, bootFile: () => undefined } };
 }
 
 describe('port 4011', () => {
@@ -161,7 +161,7 @@ describe('port 4011', () => {
   });
 });
 
-test('options for which the offer has no room are reported', () => {
+test('options that do not fit the offer are reported', () => {
   const url = `http://10.11.0.1/${'u'.repeat(500)}`;
   const said = answerDhcp(message('discover', [...httpRom, [97, Buffer.alloc(17, 1)]]), proxy({ kind: 'url', url }));
   expect(said.exchange.omitted).toEqual([67]);

@@ -1,4 +1,4 @@
-// Tests that firmware and boot loader are told from options 60, 77, 93, 97, 128 and 175.
+// Tests detection of firmware and boot loader from options 60, 77, 93, 97, 128 and 175.
 import { describe, expect, test } from 'vitest';
 import { option, textValue } from '../../src/dhcp/options.ts';
 import { bootClient } from '../../src/dhcp/pxe.ts';
@@ -62,7 +62,7 @@ test.each([
   expect(bootClient(message('discover', options)).loader).toBe(loader);
 });
 
-test('gPXE is told from iPXE, whose scripts it does not run', () => {
+test('gPXE is distinguished from iPXE, whose scripts it cannot run', () => {
   const isGpxe = (name: string) => bootClient(message('discover', [userClass(Buffer.from(name).toString('hex'))])).gpxe;
   expect([isGpxe('gPXE'), isGpxe('\x04gPXE'), isGpxe('iPXE')]).toEqual([true, true, undefined]);
 });

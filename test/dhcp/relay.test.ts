@@ -4,7 +4,7 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp } from '../../src/dhcp/answer.ts';
 import { addressesValue, option, readAddress } from '../../src/dhcp/options.ts';
 import { encodePacket } from '../../src/dhcp/packet.ts';
-import type { DhcpAsker } from '../../src/dhcp/questions.ts';
+import type { DhcpClientIdentity } from '../../src/dhcp/callbacks.ts';
 import { farmOf, hostAt, message, node, requestedAddress, server, serverIdentifier } from './packets.ts';
 import { verdict } from './verdict.ts';
 
@@ -17,14 +17,14 @@ const subnet = (text: string): readonly [number, Buffer] => [option.subnetSelect
 const link = part(5, address('10.13.0.0'));
 const override = part(11, address('10.12.0.1'));
 
-function askerOf(options: readonly (readonly [number, Buffer])[], fields = {}): DhcpAsker | undefined {
-  let seen: DhcpAsker | undefined;
+function clientOf(options: readonly (readonly [number, Buffer])[], fields = {}): DhcpClientIdentity | undefined {
+  let seen: DhcpClientIdentity | undefined;
   const context = farmOf();
-  const place = (asker: DhcpAsker) => {
-    seen = asker;
+  const place = (client: DhcpClientIdentity) => {
+    seen = client;
     return { kind: 'nobody', reason: 'no-network', detail: '' } as const;
   };
-  answerDhcp(message('discover', options, fields), { ...context, questions: { ...context.questions, place } });
+  answerDhcp(message('discover', options, fields), { ...context, callbacks: { ...context.callbacks, place } });
   return seen;
 }
 
@@ -37,13 +37,13 @@ test.each([
   ['a selection of 0.0.0.0 is none', [option82(part(5, Buffer.alloc(4)))], giaddr, relay],
   ['a selection without a relay is nobody’s', [option82(link)], {}, server],
 ] as const)('the network is %s', (_, options, fields, expected) => {
-  expect(askerOf(options, fields)?.link).toBe(expected);
+  expect(clientOf(options, fields)?.link).toBe(expected);
 });
 
 test('the port of a client is read as the relay wrote it', () => {
-  const asker = askerOf([option82(part(1, Buffer.from('Gi1/0/7')), part(2, Buffer.from('0006aabb', 'hex')))], giaddr);
-  expect([asker?.circuitId?.toString(), asker?.remoteId?.toString('hex'), asker?.relay]).toEqual(['Gi1/0/7', '0006aabb', relay]);
-  expect(askerOf([])).not.toHaveProperty('circuitId');
+  const client = clientOf([option82(part(1, Buffer.from('Gi1/0/7')), part(2, Buffer.from('0006aabb', 'hex')))], giaddr);
+  expect([client?.circuitId?.toString(), client?.remoteId?.toString('hex'), client?.relay]).toEqual(['Gi1/0/7', '0006aabb', relay]);
+  expect(clientOf([])).not.toHaveProperty('circuitId');
 });
 
 test.each([

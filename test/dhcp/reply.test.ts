@@ -4,7 +4,7 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp } from '../../src/dhcp/answer.ts';
 import { option, readAddress, readAddresses, readText, readU32, textValue } from '../../src/dhcp/options.ts';
 import { type DhcpPacket, decodePacket, encodePacket } from '../../src/dhcp/packet.ts';
-import type { BootFile, DhcpHost } from '../../src/dhcp/questions.ts';
+import type { BootFile, DhcpHost } from '../../src/dhcp/callbacks.ts';
 import { farmOf, httpRom, kernelFile, message, node, pxeRom, request, requestedAddress, scriptUrl, server, wants } from './packets.ts';
 
 function reply(asked: DhcpPacket, host: DhcpHost = node, bootFile?: BootFile): DhcpPacket {
@@ -19,7 +19,7 @@ const ipxeClass: readonly [number, Buffer] = [option.userClass, Buffer.from('iPX
 describe('header (RFC 2131 table 3)', () => {
   const asked = message('discover', [], { hops: 2, secs: 9, flags: 0x8000, giaddr: ipv4('10.11.0.254'), sname: 'x', file: 'y' });
 
-  test('gives back what identifies the exchange', () => {
+  test('echoes the fields that identify the exchange', () => {
     const { op, htype, xid, hops, secs, flags, giaddr, chaddr } = reply(asked);
     expect({ op, htype, xid, hops, secs, flags, giaddr }).toEqual({
       op: 'reply',
@@ -53,11 +53,11 @@ describe('options', () => {
     expect([12, 15, 17].map((code) => readText(options, code))).toEqual(['n1', 'farm.test', '10.11.0.1:/srv/root']);
   });
 
-  test('a client that asks gets what it asks for, in its order, after what is due anyway', () => {
+  test('requested options follow the mandatory ones, in the requested order', () => {
     expect(codes(reply(message('discover', [wants(15, 12, 3, 44)])))).toEqual([53, 54, 51, 1, 15, 12, 3]);
   });
 
-  test('nothing is sent for what the farm does not know', () => {
+  test('unconfigured options are omitted', () => {
     const { domain: _, rootPath: __, ...bare } = { ...node, routers: [], nameServers: [] };
     expect(codes(reply(message('discover'), bare))).toEqual([53, 54, 51, 1, 12, 28]);
   });
@@ -164,7 +164,7 @@ describe('BOOTP', () => {
   });
 });
 
-describe('the room for options', () => {
+describe('option space', () => {
   const length = (asked: DhcpPacket, host: DhcpHost) => {
     const said = answerDhcp(asked, farmOf(host, scriptUrl));
     if (said.kind !== 'reply') throw new Error('no reply');
@@ -209,7 +209,7 @@ test.each([
   ['an operating system', message('discover'), undefined],
 ] as const)('the exchange says why there is nothing to boot, if that matters: %s', (_, asked, detail) => {
   const context = farmOf(node);
-  const said = answerDhcp(asked, { ...context, questions: { ...context.questions, bootFile: () => ({ kind: 'nothing', reason: 'it is broken' }) } });
+  const said = answerDhcp(asked, { ...context, callbacks: { ...context.callbacks, bootFile: () => ({ kind: 'nothing', reason: 'it is broken' }) } });
   expect(said).toMatchObject({ kind: 'reply', packet: { file: '', siaddr: node.server } });
   expect(said.exchange.detail).toBe(detail);
 });

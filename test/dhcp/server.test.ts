@@ -1,4 +1,4 @@
-// Tests the DHCP service on loopback: a client (127.0.0.7) renews its address among garbage, strangers and faults.
+// Tests the DHCP service on loopback: a client (127.0.0.7) renews amid garbage, unknown machines and errors.
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -6,7 +6,7 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import type { Log } from '../../src/base/log.ts';
 import type { DhcpExchange } from '../../src/dhcp/answer.ts';
 import { type DhcpPacket, decodePacket, encodePacket } from '../../src/dhcp/packet.ts';
-import type { BootFile, DhcpQuestions, Leases } from '../../src/dhcp/questions.ts';
+import type { BootFile, DhcpCallbacks, Leases } from '../../src/dhcp/callbacks.ts';
 import { type DhcpServerOptions, type DhcpService, startDhcpServer } from '../../src/dhcp/server.ts';
 import { farmOf, message, node, noLeases, request } from './packets.ts';
 
@@ -18,7 +18,7 @@ let service: DhcpService;
 let client: Socket;
 let logged: [level: string, event: string, fields: Record<string, unknown>][];
 let exchanges: DhcpExchange[];
-let questions: DhcpQuestions;
+let questions: DhcpCallbacks;
 let leases: Leases & { stable(): Promise<void> };
 
 const log: Log = (level, event, fields) => logged.push([level, event, { ...fields }]);
@@ -27,13 +27,13 @@ function send(bytes: Buffer): void {
   client.send(bytes, Number(service.sockets[0]?.split(':')[1]), '127.0.0.1');
 }
 
-/** Starts a service on free ports of loopback, whose questions can be changed while it runs. */
+/** Options for a service on free loopback ports, with replaceable callbacks. */
 function options(more: Partial<DhcpServerOptions> = {}): DhcpServerOptions {
   return {
     address: ipv4('127.0.0.1'),
     port: 0,
     bootServerPort: 0,
-    questions: {
+    callbacks: {
       place: (asker) => questions.place(asker),
       bootFile: (asker, asked) => questions.bootFile(asker, asked),
       mode: (link) => questions.mode(link),
@@ -45,7 +45,7 @@ function options(more: Partial<DhcpServerOptions> = {}): DhcpServerOptions {
       offered: (claim, now) => leases.offered(claim, now),
       release: (claim, now) => leases.release(claim, now),
       decline: (claim, now) => leases.decline(claim, now),
-      overheard: (taken, by, now) => leases.overheard(taken, by, now),
+      recordForeignLease: (taken, by, now) => leases.recordForeignLease(taken, by, now),
       stable: () => leases.stable(),
     },
     log,
@@ -71,7 +71,7 @@ async function ask(asked: DhcpPacket): Promise<DhcpPacket> {
 beforeEach(async () => {
   logged = [];
   exchanges = [];
-  questions = farmOf(host).questions;
+  questions = farmOf(host).callbacks;
   client = createSocket('udp4');
   client.bind(0, address);
   await once(client, 'listening');
@@ -99,7 +99,7 @@ test('a BOOTP request is answered', async () => {
   expect(logged[0]?.[1]).toBe('bootp.reply');
 });
 
-describe('the service goes on:', () => {
+describe('the service keeps running:', () => {
   test.each([
     ['an empty datagram', Buffer.alloc(0)],
     ['ten bytes', Buffer.alloc(10, 1)],
@@ -111,7 +111,7 @@ describe('the service goes on:', () => {
     expect(logged[0]).toEqual(['warn', 'dhcp.garbage', expect.objectContaining({ bytes: garbage.length, code: expect.any(String) })]);
   });
 
-  test('a question that fails costs only its own machine', async () => {
+  test('a failing callback affects only one client', async () => {
     const { place: sound } = questions;
     questions = {
       ...questions,
@@ -126,7 +126,7 @@ describe('the service goes on:', () => {
     expect(logged[0]).toEqual(['error', 'dhcp.fault', expect.objectContaining({ detail: 'registry unreadable' })]);
   });
 
-  test('a boot file that no reply can hold costs only its own machine', async () => {
+  test('an oversized boot file name affects only one client', async () => {
     const impossible: BootFile = { kind: 'tftp', server: address, file: 'a\0b' };
     questions = { ...questions, bootFile: (asker) => (asker.bootp ? undefined : impossible) };
     send(encodePacket(renewal));
@@ -134,9 +134,9 @@ describe('the service goes on:', () => {
     expect(service.counters().get('fault')).toBe(1);
   });
 
-  test('a flood of strangers is seen whole but logged in part', async () => {
-    for (let stranger = 0; stranger < 150; stranger++) {
-      send(encodePacket(message('discover', [], { chaddr: Buffer.from([2, 0, 0, 0, 0, stranger]) })));
+  test('a flood of unknown machines is fully observed but only partly logged', async () => {
+    for (let unknownMachine = 0; unknownMachine < 150; unknownMachine++) {
+      send(encodePacket(message('discover', [], { chaddr: Buffer.from([2, 0, 0, 0, 0, unknownMachine]) })));
     }
     await ask(renewal);
     await until(() => exchanges.length === 151);

@@ -1,6 +1,6 @@
 // Tests that replies which promise a lease wait for the disk, share a sync, and keep their order.
 import { expect, test } from 'vitest';
-import { mostUnsaved, UnsavedReplies } from '../../src/dhcp/unsaved-replies.ts';
+import { maxUnsavedReplies, UnsavedReplies } from '../../src/dhcp/unsaved-replies.ts';
 
 /** A disk whose syncs end when the test says so. */
 function disk() {
@@ -54,7 +54,7 @@ test('the replies of a sync that failed are reported and not sent', async () => 
 
 test('the number of waiting replies is bounded', () => {
   const { held } = disk();
-  const added = Array.from({ length: mostUnsaved + 1 }, (_, index) => held.add(`${index}`, ''));
+  const added = Array.from({ length: maxUnsavedReplies + 1 }, (_, index) => held.add(`${index}`, ''));
   expect([added.at(-2), added.at(-1)]).toEqual([true, false]);
 });
 

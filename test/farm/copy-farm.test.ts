@@ -8,7 +8,7 @@ import { imagesDirectory, sharedDirectory, sharedStateDirectory } from '../../sr
 import { copyFarm, linkImages } from '../../src/farm/copy-farm.ts';
 import { openDiskTree } from '../../src/tree/disk/open-disk-tree.ts';
 import { makeImage } from '../support/made-image.ts';
-import { at, isRoot, text } from '../tree/disk/world.ts';
+import { at, isRoot, text } from '../tree/disk/fixture.ts';
 
 let top: string;
 let farm: string;

@@ -1,22 +1,22 @@
-// Tests `farm job`: what the server asks its nodes, over the real link, and what it makes of the answers.
+// Tests the requests and reply handling of `farm job` over the real link.
 
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { answerServer } from '../../src/agent/jobs/server-questions.ts';
+import { serveJobRequests } from '../../src/agent/jobs/server-requests.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { FarmError } from '../../src/base/errors.ts';
 import type { HttpRequest } from '../../src/boot/http/server.ts';
-import { openStore } from '../../src/cluster/formats/checkpoint-store.ts';
+import { openCheckpointStore } from '../../src/cluster/formats/checkpoint-store.ts';
 import { type RunningLink, startLink } from '../../src/cluster/link/tls-link.ts';
 import type { MemberState } from '../../src/cluster/members.ts';
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
-import { noWishes } from '../../src/cluster/messages/luggage.ts';
+import { defaultJobOptions } from '../../src/cluster/messages/job-metadata.ts';
 import { checkpointsPath, type JobListed } from '../../src/cluster/messages/server/jobs.ts';
 import { sharedDirectory } from '../../src/farm/config/directory.ts';
 import type { Farm, Node } from '../../src/farm/config/farm.ts';
-import { askAgent } from '../../src/farm/jobs/agent-call.ts';
+import { callAgent } from '../../src/farm/jobs/agent-call.ts';
 import { findJob, type JobsOptions, onJobs } from '../../src/farm/jobs/jobs.ts';
 import { jobSpec } from '../support/fake-engine.ts';
 import { versions } from '../support/fake-node.ts';
@@ -43,7 +43,7 @@ beforeEach(async () => {
   [asked, refused] = [[], []];
   const self = { id: 1, address: ipv4('127.0.78.1') };
   link = await startLink({ self, port, map: () => map, keys: () => [key], refuse: (reason) => void refused.push(reason), log: () => {}, server: () => server });
-  answerServer({
+  serveJobRequests({
     link,
     list: () => [running],
     checkpoint: (id) => Promise.resolve(asked.push(['checkpoint', id])).then(() => made),
@@ -68,7 +68,7 @@ const node = (id: number): Node => ({ id, name: `n${id}`, address: ipv4(`127.0.7
 
 function options(up: readonly string[] = ['n1'], word: MemberState = 'dead'): JobsOptions {
   const farm = { directory, nodes: [node(1), node(2)] } as unknown as Farm;
-  return { farm: () => farm, up: () => new Set(up), word: () => word, ask: (to, question, patience) => askAgent(to, key, question, patience, port) };
+  return { farm: () => farm, up: () => new Set(up), memberState: () => word, ask: (to, question, timeout) => callAgent(to, key, question, timeout, port) };
 }
 
 async function order(question: object, up?: readonly string[], word?: MemberState): Promise<unknown> {
@@ -79,19 +79,19 @@ async function order(question: object, up?: readonly string[], word?: MemberStat
 async function checkpointed(spec: JobSpec): Promise<void> {
   const place = sharedDirectory(directory, checkpointsPath);
   mkdirSync(place, { recursive: true });
-  const luggage = { moves: 1, used: 5, cpu: 1, dirtyRate: 0, left: [], wishes: noWishes, recalled: false };
-  const draft = await openStore(() => Promise.resolve(place)).begin(spec.id, 1);
-  await draft.publish({ spec, luggage, positions: { input: 0, inputEnded: false, output: 0, errors: 0 }, node: 1, versions, at: 5 });
+  const jobMetadata = { moves: 1, used: 5, cpu: 1, dirtyRate: 0, left: [], wishes: defaultJobOptions, recalled: false };
+  const draft = await openCheckpointStore(() => Promise.resolve(place)).begin(spec.id, 1);
+  await draft.publish({ spec, luggage: jobMetadata, positions: { input: 0, inputEnded: false, output: 0, errors: 0 }, node: 1, versions, at: 5 });
 }
 
 describe('farm job', () => {
-  test('farm job list has the jobs that homes tell of, and names the homes that do not answer', async () => {
+  test('lists the jobs that homes report, and the homes that do not respond', async () => {
     expect(await order({ ask: 'list' }, ['n1', 'n2'])).toEqual({
       ok: { jobs: [running], left: [], silent: [{ node: 'n2', reason: expect.stringMatching(/^the agent of n2 cannot be reached/) }] },
     });
   });
 
-  test('farm job lists a job that has a checkpoint and no home, and makes it again on a node that is up', async () => {
+  test('lists an orphaned job with a checkpoint, and restores it on a live node', async () => {
     const spec = jobSpec(2, 300);
     await checkpointed(spec);
     expect(await order({ ask: 'list' })).toMatchObject({ ok: { left: [{ id: spec.id, home: 2, state: 'lost', checkpoint: { number: 1, node: 1, at: 5 } }] } });
@@ -131,22 +131,22 @@ describe('farm job', () => {
     expect(await order({ ask: 'checkpoint', job: '1-10' })).toMatchObject({ error: { code: 'job.unknown' } });
   });
 
-  test('farm job wants a whole id if several jobs have the same beginning', () => {
+  test('requires a full id if a prefix is ambiguous', () => {
     expect(findJob({ jobs: [{ id: '1-2-3' }, { id: '3-5-6', origin: '2-8-9' }], left: [] }, '2-8-9').id).toBe('3-5-6');
     expect(() => findJob({ jobs: [{ id: '1-2-3' }, { id: '1-2-4' }], left: [] }, '1-2')).toThrow('several jobs begin with 1-2: 1-2-3, 1-2-4');
   });
 });
 
 describe('the link', () => {
-  test('the link lets nobody ask as the server without the address and the key of the server', async () => {
+  test('accepts server requests only with the server’s address and key', async () => {
     const elsewhere = { ...node(1), network: { server: ipv4('127.0.78.101') } } as unknown as Node;
-    await expect(askAgent(elsewhere, key, { ask: 'list', from: 0 }, 1000, port)).rejects.toMatchObject({ code: 'link.down' });
-    await expect(askAgent(node(1), Buffer.from('x'.repeat(64)), { ask: 'list', from: 0 }, 1000, port)).rejects.toMatchObject({ code: 'link.down' });
+    await expect(callAgent(elsewhere, key, { ask: 'list', from: 0 }, 1000, port)).rejects.toMatchObject({ code: 'link.down' });
+    await expect(callAgent(node(1), Buffer.from('x'.repeat(64)), { ask: 'list', from: 0 }, 1000, port)).rejects.toMatchObject({ code: 'link.down' });
     expect(refused).toContain('link.stranger');
     expect(refused).toContain('link.identity');
   });
 
-  test('the link lets no node ask what only the server may ask', async () => {
+  test('rejects server-only requests from nodes', async () => {
     const self = { id: 2, address: ipv4('127.0.78.2') };
     const other = await startLink({ self, port, map: () => map, keys: () => [key], refuse: () => {}, log: () => {} });
     await expect(other.open(1, 'farm.job', { ask: 'list', from: 0 })).rejects.toMatchObject({ code: 'link.refused' });

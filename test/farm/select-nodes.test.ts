@@ -1,4 +1,4 @@
-// Sets of nodes as people write them on a command line.
+// Tests the command-line syntax of node sets.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FarmError } from '../../src/base/errors.ts';
@@ -51,7 +51,7 @@ describe('a node set', () => {
     expect(select(set)).toBe(nodes);
   });
 
-  it('has the nodes of all words without those of -x', () => {
+  it('is the union of all arguments minus those of -x', () => {
     expect(select('n01', '%big-gpu')).toBe('n[01,11-12]');
     expect(foldNames(selectNodes(farm, ['all'], ['@odd', 'n[02-10]']).map(({ name }) => name))).toBe('n12');
   });

@@ -1,14 +1,14 @@
-// Tests the sentences for errors of the system while an image is made.
+// Tests the messages for system errors during an image build.
 import { tmpdir } from 'node:os';
 import { describe, expect, test } from 'vitest';
 import { FarmError } from '../../src/base/errors.ts';
-import { inOtherWords, isSystemError } from '../../src/image/failure.ts';
+import { translateImageError, isSystemError } from '../../src/image/failure.ts';
 
 function system(code: string): Error {
   return Object.assign(new Error(`${code}: it was refused, open '/a'`), { code });
 }
 
-describe('an error of the system while an image is made becomes', () => {
+describe('a system error during an image build becomes', () => {
   test.each<[string, unknown, string]>([
     ['a full disk', system('ENOSPC'), 'image.full'],
     ['a full quota', system('EDQUOT'), 'image.full'],
@@ -23,7 +23,7 @@ describe('an error of the system while an image is made becomes', () => {
     ["another's directory", system('EACCES'), 'image.owner'],
     ["another's file", system('EPERM'), 'image.owner'],
   ])('%s', (_what, error, code) => {
-    const told = inOtherWords(error, tmpdir());
+    const told = translateImageError(error, tmpdir());
     expect(told).toBeInstanceOf(FarmError);
     expect(told).toMatchObject({ code, cause: error, hint: expect.stringMatching(/^\w/), message: expect.stringContaining(tmpdir()) });
   });
@@ -34,10 +34,10 @@ describe('an error of the system while an image is made becomes', () => {
     ['a file that is missing', system('ENOENT')],
     ['what is no error', 'interrupted'],
   ])('other errors stay as they are: %s', (_what, error) => {
-    expect(inOtherWords(error, tmpdir())).toBe(error);
+    expect(translateImageError(error, tmpdir())).toBe(error);
   });
 
-  test('an error of a stream of Node.js is no error of the system', () => {
+  test('a Node.js stream error is not a system error', () => {
     expect([system('ENOSPC'), system('ERR_STREAM_PREMATURE_CLOSE'), new Error('x')].map(isSystemError)).toEqual([true, false, false]);
   });
 });

@@ -19,7 +19,7 @@ interface Machine {
   readonly commandLine?: string;
   /** Answers of DHCP servers, one after the other, as udhcpc's variables. */
   readonly leases?: readonly string[];
-  /** State of the network card; by default it has a link. */
+  /** NIC state; the link is up by default. */
   readonly card?: 'none' | 'no link' | 'cannot be switched on';
   readonly kernelLog?: string;
   /** modules.devname of the root; a root without modules has none. */
@@ -29,13 +29,13 @@ interface Machine {
 /** The only address to which the server lets the root be mounted. */
 const right = '10.11.0.10/24';
 
-/** What the machine has on its PCI bus: a network card, and a controller of disks. */
+/** PCI devices: a NIC and a disk controller. */
 const devices = {
   '0000:00:02.0': 'pci:v00008086d0000100Esv00001AF4sd00001100bc02sc00i00',
   '0000:00:01.1': 'pci:v00008086d00007010sv00001AF4sd00001100bc01sc01i80',
 };
 
-// Functions go before programs. Twelve seconds of its clock after the start the test is over.
+// Shell functions override programs. The test ends after twelve virtual seconds.
 const programs = `
 mount() {
     case "$*" in *' nfs '*) ;; *) return 0 ;; esac
@@ -73,16 +73,16 @@ wget() { echo registered; }
 nc() { :; }
 `;
 
-/** Starts it: what it says, what it leaves for the agent, and the card's addresses at the end. */
-function boot({ commandLine = '', leases = [], card, kernelLog = '', deviceNodes }: Machine) {
+/** Runs init and returns its output, the data left for the agent, and the NIC's final addresses. */
+function boot({ commandLine = '', leases = [], card: nic, kernelLog = '', deviceNodes }: Machine) {
   const device = join(top, 'sys/class/net/eth0');
   for (const path of ['proc', 'dev', 'etc', 'run', 'sys/class/net']) mkdirSync(join(top, path), { recursive: true });
-  if (card !== 'none') {
+  if (nic !== 'none') {
     mkdirSync(join(device, 'device'), { recursive: true });
-    for (const [name, content] of Object.entries({ type: '1', address: '52:54:00:fa:00:01', carrier: card === undefined ? '1' : '0' }))
+    for (const [name, content] of Object.entries({ type: '1', address: '52:54:00:fa:00:01', carrier: nic === undefined ? '1' : '0' }))
       writeFileSync(join(device, name), `${content}\n`);
   }
-  if (card === 'cannot be switched on') writeFileSync(join(top, 'broken'), '');
+  if (nic === 'cannot be switched on') writeFileSync(join(top, 'broken'), '');
   for (const [name, alias] of Object.entries(devices)) {
     mkdirSync(join(top, 'sys/bus/pci/devices', name), { recursive: true });
     writeFileSync(join(top, 'sys/bus/pci/devices', name, 'modalias'), `${alias}\n`);
@@ -137,14 +137,14 @@ describe.skipIf(busybox === undefined)('a node', () => {
   const kernelLog = 'bnx2 0000:01:00.0: Direct firmware load for bnx2/bnx2-mips-09-6.2.1b.fw failed with error -2\n';
   const lacking = 'the image lacks the firmware bnx2/bnx2-mips-09-6.2.1b.fw';
 
-  test('reports a card that cannot be switched on, and the firmware that it lacks', () => {
+  test('reports a NIC that cannot be brought up, and its missing firmware', () => {
     const { said } = boot({ card: 'cannot be switched on', kernelLog });
     expect(said).toContain('cannot switch on eth0: No such file or directory\n');
     expect(said).toContain(lacking);
     expect(boot({ card: 'cannot be switched on' }).said).not.toContain('firmware');
   });
 
-  test('names missing firmware if a driver finds no card, but not if only the cable is missing', () => {
+  test('reports missing firmware if a driver finds no NIC, but not for an unplugged cable', () => {
     expect(boot({ card: 'no link', kernelLog }).said).not.toContain(lacking);
     rmSync(join(top, 'sys'), { recursive: true });
     expect(boot({ card: 'none', kernelLog }).said).toContain(lacking);

@@ -1,4 +1,4 @@
-// Tests that a new version of an image appears as a whole, and that leftovers of killed builds go.
+// Tests atomic publishing of image versions, and cleanup after killed builds.
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ beforeEach(() => {
 afterEach(() => rmSync(join(image, '..'), { recursive: true }));
 
 describe('a new version of an image', () => {
-  test('appears whole, and becomes the current one', async () => {
+  test('appears atomically and becomes current', async () => {
     const building = openBuildDirectory(image);
     writeFileSync(join(building, 'kernel'), 'one');
     expect(await publish(building, image, 'aaaaaaaaaaaa')).toBe(join(image, 'aaaaaaaaaaaa'));
@@ -27,7 +27,7 @@ describe('a new version of an image', () => {
     expect(readlinkSync(join(image, 'previous'))).toBe('aaaaaaaaaaaa');
   });
 
-  describe('that is there already', () => {
+  describe('that already exists', () => {
     const made = { name: 'debian', files: { 'etc/issue': 'one\n' } };
     const inode = (path: string): number => statSync(join(image, 'current', path)).ino;
 

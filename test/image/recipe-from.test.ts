@@ -24,7 +24,7 @@ function fileOf({ files }: Recipe, path: string): readonly string[] {
 }
 
 describe('a recipe with from', () => {
-  it('adds to the lists and files of the other, replaces its other keys, and finds sources beside the recipe that names them', () => {
+  it('extends the parent’s lists and files, overrides other keys, and resolves sources relative to each recipe', () => {
     write('site/motd', 'of the site\n');
     write('site/base.yaml', 'from: debian-13\npackages: [vim]\nfiles: { /etc/motd: { source: motd }, /etc/issue: { content: below } }\n');
     const recipe = loadRecipe(write('own.yaml', 'from: site/base.yaml\npackages: [vim, gimp]\nmodules: all\nfiles: { /etc/issue: { content: above } }\n'));
@@ -53,8 +53,8 @@ describe('a recipe with from', () => {
     ['from: debian-13\nlanguage: German', /own\.yaml:2:\d+: language: expected server, or a language with its country/],
     ['from: debian-13\ntimezone: Europe/../x', /timezone: expected server, or a zone/],
     ['from: minimal\nkeyboard: de', /base: busybox has no keyboard to set/],
-  ])('is refused with %j', (text, complaint) => {
-    expect(() => loadRecipe(write('own.yaml', text))).toThrow(complaint);
+  ])('is refused with %j', (text, errorText) => {
+    expect(() => loadRecipe(write('own.yaml', text))).toThrow(errorText);
   });
 });
 
@@ -105,8 +105,8 @@ describe('farm image recipe', () => {
     ['../art', 'classroom', 'gimp', "cannot be a recipe's name"],
     ['art', 'clasroom', 'gimp', 'did you mean classroom?'],
     ['art', 'classroom', 'gimp,inkscape', 'is no name of a Debian package'],
-  ])('refuses %s --from %s --add %s, and writes nothing', (name, from, added, complaint) => {
-    expect(() => writeOwnRecipe(top, name, from, [added])).toThrow(complaint);
+  ])('refuses %s --from %s --add %s, and writes nothing', (name, from, added, errorText) => {
+    expect(() => writeOwnRecipe(top, name, from, [added])).toThrow(errorText);
     expect(existsSync(join(top, `${name}.yaml`))).toBe(false);
   });
 });

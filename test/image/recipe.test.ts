@@ -23,7 +23,7 @@ describe('a recipe', () => {
     ['debian-13', { base: 'packages', distribution: 'debian', suite: 'trixie', kernel: 'linux-image-amd64' }],
     ['minimal', { base: 'busybox', distribution: 'debian', suite: 'trixie', kernel: 'linux-image-amd64', packages: [] }],
     ['ubuntu-24.04', { base: 'packages', distribution: 'ubuntu', suite: 'noble', kernel: 'linux-image-generic' }],
-  ])("that farm brings, %s, is valid, and touches no file that would configure the node's network", (name, told) => {
+  ])('shipped with farm, %s, is valid and leaves the network configuration alone', (name, told) => {
     expect(recipeNames()).toContain(name);
     const recipe = loadRecipe(name);
     expect(recipe).toMatchObject({ name, mirror: undefined, keyring: undefined, ...told });

@@ -6,13 +6,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { imagesSource } from '../../src/image/recipe.ts';
-import { makeImageKey, publicModulus, readImageKey, signBytes, signFile } from '../../src/image/sign.ts';
-import { isRoot } from '../tree/disk/world.ts';
+import { generateImageKey, publicModulus, readImageKey, signBytes, signFile } from '../../src/image/sign.ts';
+import { isRoot } from '../tree/disk/fixture.ts';
 
 let directory: string;
 beforeAll(() => {
   directory = mkdtempSync(join(tmpdir(), 'farm-sign-'));
-  makeImageKey(join(directory, 'key'));
+  generateImageKey(join(directory, 'key'));
 });
 afterAll(() => rmSync(directory, { recursive: true }));
 
@@ -27,14 +27,14 @@ const bytes = Buffer.from('a root file system');
 describe('the image key', () => {
   test('can be read by its owner only, and is never replaced', () => {
     expect(statSync(join(directory, 'key')).mode & 0o777).toBe(0o600);
-    expect(() => makeImageKey(join(directory, 'key'))).toThrow(/EEXIST/);
+    expect(() => generateImageKey(join(directory, 'key'))).toThrow(/EEXIST/);
   });
 
   test.runIf(isRoot)('is made by root for the owner of its directory, whose server signs with it', () => {
     const state = join(directory, 'state');
     mkdirSync(state);
     chownSync(state, 1234, 5678);
-    makeImageKey(join(state, 'image-key'));
+    generateImageKey(join(state, 'image-key'));
     expect(statSync(join(state, 'image-key'))).toMatchObject({ uid: 1234, gid: 5678, mode: 0o100600 });
   });
 
@@ -61,8 +61,8 @@ describe('the image key', () => {
 
 const busybox = ['/bin/busybox', '/usr/bin/busybox'].find((path) => existsSync(path) && execFileSync(path, ['--list']).toString().split('\n').includes('dc'));
 
-/** Runs check_signature of images/initramfs/init in busybox: what it says, or `accepted`. `wget` there copies the signature. */
-function nodeSays(content: Buffer, signature: Buffer | undefined, modulus: string): string {
+/** Runs check_signature of images/initramfs/init in busybox and returns its message, or `accepted`. A fake `wget` copies the signature. */
+function verifyOnNode(content: Buffer, signature: Buffer | undefined, modulus: string): string {
   const script = readFileSync(join(imagesSource, 'initramfs/init'), 'utf8');
   const [body = ''] = /^check_signature\(\) \{\n.*?^\}\n/ms.exec(script) ?? [];
   expect(body).not.toBe('');
@@ -80,22 +80,22 @@ function nodeSays(content: Buffer, signature: Buffer | undefined, modulus: strin
 
 describe.skipIf(busybox === undefined)('a node', () => {
   test('accepts files that the farm’s key has signed', () => {
-    expect(nodeSays(bytes, signBytes(key(), bytes), publicModulus(key()))).toBe('accepted');
+    expect(verifyOnNode(bytes, signBytes(key(), bytes), publicModulus(key()))).toBe('accepted');
   });
 
   test('refuses other bytes, the signature of another key, a damaged, cut or padded signature, and a missing one', () => {
-    makeImageKey(join(directory, 'other'));
+    generateImageKey(join(directory, 'other'));
     const signature = signBytes(key(), bytes);
     const damaged = Buffer.from(signature);
     damaged[200] = (damaged[200] ?? 0) ^ 1;
     const wrong = 'refused: the signature of http://x/y is wrong';
-    expect(nodeSays(Buffer.from('another'), signature, publicModulus(key()))).toBe(wrong);
-    expect(nodeSays(bytes, signBytes(key('other'), bytes), publicModulus(key()))).toBe(wrong);
-    expect(nodeSays(bytes, damaged, publicModulus(key()))).toBe(wrong);
-    expect(nodeSays(bytes, signature.subarray(0, 383), publicModulus(key()))).toBe(wrong);
-    expect(nodeSays(bytes, Buffer.concat([signature, Buffer.alloc(1)]), publicModulus(key()))).toBe(wrong);
-    expect(nodeSays(bytes, Buffer.alloc(384), publicModulus(key()))).toBe(wrong);
-    expect(nodeSays(bytes, Buffer.alloc(0), publicModulus(key()))).toBe(wrong);
-    expect(nodeSays(bytes, undefined, publicModulus(key()))).toMatch(/^refused: http:\/\/x\/y is not signed/);
+    expect(verifyOnNode(Buffer.from('another'), signature, publicModulus(key()))).toBe(wrong);
+    expect(verifyOnNode(bytes, signBytes(key('other'), bytes), publicModulus(key()))).toBe(wrong);
+    expect(verifyOnNode(bytes, damaged, publicModulus(key()))).toBe(wrong);
+    expect(verifyOnNode(bytes, signature.subarray(0, 383), publicModulus(key()))).toBe(wrong);
+    expect(verifyOnNode(bytes, Buffer.concat([signature, Buffer.alloc(1)]), publicModulus(key()))).toBe(wrong);
+    expect(verifyOnNode(bytes, Buffer.alloc(384), publicModulus(key()))).toBe(wrong);
+    expect(verifyOnNode(bytes, Buffer.alloc(0), publicModulus(key()))).toBe(wrong);
+    expect(verifyOnNode(bytes, undefined, publicModulus(key()))).toMatch(/^refused: http:\/\/x\/y is not signed/);
   });
 });

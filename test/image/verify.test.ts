@@ -22,7 +22,7 @@ function faults(): readonly string[] {
 }
 
 describe('an image as it was built', () => {
-  it('has no faults', () => {
+  it('has no errors', () => {
     expect(faults()).toEqual([]);
   });
 

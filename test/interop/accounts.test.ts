@@ -31,8 +31,8 @@ groups: { zstudents: { gid: 32000 } }
   execFileSync(command, ['-C', directory, 'render', '--out', join(directory, 'out')]);
 });
 
-/** What `script` says where /etc has the rendered userdb and asks systemd after the files. */
-function asked(script: string): string {
+/** Returns the output of `script` with the rendered userdb in /etc and nss-systemd consulted after files. */
+function runWithUserdb(script: string): string {
   const setup = /* sh */ `set -e
 mount --make-rprivate /
 mount -t tmpfs none /mnt
@@ -51,32 +51,32 @@ mount -t tmpfs none /run
 }
 
 it('knows users and groups by name and number', () => {
-  expect(asked('getent passwd zannx 31002; getent group zannx 32000')).toBe(`zannx:x:31001:31001:Ann Example:/home/zannx:/bin/bash
+  expect(runWithUserdb('getent passwd zannx 31002; getent group zannx 32000')).toBe(`zannx:x:31001:31001:Ann Example:/home/zannx:/bin/bash
 zbobx:x:31002:32000:zbobx:/home/zbobx:/bin/sh
 zannx:x:31001:
 zstudents:x:32000:zannx
 `);
 });
 
-it("counts a user to his groups, the farm's and the image's", () => {
-  expect(asked('id -Gn zannx; id -gn zbobx')).toBe('zannx video zstudents\nzstudents\n');
+it('lists a user in both farm and image groups', () => {
+  expect(runWithUserdb('id -Gn zannx; id -gn zbobx')).toBe('zannx video zstudents\nzstudents\n');
 });
 
-it('has the password of who has one, and lets nobody in without', () => {
-  expect(asked('getent shadow zannx')).toContain(`zannx:${hash}:`);
-  expect(asked('getent shadow zbobx || echo none')).toMatch(/^(none|zbobx:[!*]+.*)\n$/);
+it('has the password where set, and allows no login without one', () => {
+  expect(runWithUserdb('getent shadow zannx')).toContain(`zannx:${hash}:`);
+  expect(runWithUserdb('getent shadow zbobx || echo none')).toMatch(/^(none|zbobx:[!*]+.*)\n$/);
 });
 
 it('knows a login with a dot, and gives nodes no key of a locked account', () => {
-  expect(asked('id -Gn zida.hbs; id -un 31003')).toBe('zida.hbs video\nzida.hbs\n');
+  expect(runWithUserdb('id -Gn zida.hbs; id -un 31003')).toBe('zida.hbs video\nzida.hbs\n');
   expect(readdirSync(join(directory, 'out/etc/ssh/authorized_keys.d'))).toEqual(['zida.hbs$$CLIENT$$']);
 });
 
 it('tells PAM the day on which an account is closed, and none for an account without a password', () => {
-  expect(asked('getent shadow zlocked zpast zlater zida.hbs | cut -d: -f1,8')).toBe('zlocked:1\nzpast:18262\nzlater:47482\nzida.hbs:\n');
-  expect(asked('getent shadow zlocked')).not.toContain(hash);
+  expect(runWithUserdb('getent shadow zlocked zpast zlater zida.hbs | cut -d: -f1,8')).toBe('zlocked:1\nzpast:18262\nzlater:47482\nzida.hbs:\n');
+  expect(runWithUserdb('getent shadow zlocked')).not.toContain(hash);
 });
 
-it('shows the password to nobody but root', () => {
-  expect(asked('setpriv --reuid 65534 --clear-groups getent shadow zannx || echo no').includes(hash)).toBe(false);
+it('shows the password only to root', () => {
+  expect(runWithUserdb('setpriv --reuid 65534 --clear-groups getent shadow zannx || echo no').includes(hash)).toBe(false);
 });

@@ -10,7 +10,7 @@ import { accessBits, agentGroup, permits } from '../../src/nfs/access.ts';
 import { statusNumbers } from '../../src/nfs/status.ts';
 import type { AclSource } from '../../src/tree/disk/disk-acls.ts';
 import { openDiskTree } from '../../src/tree/disk/open-disk-tree.ts';
-import { nfsWorld } from '../support/nfs-world.ts';
+import { nfsEnvironment } from '../support/nfs-fixture.ts';
 
 const ann = { uid: 1001, gid: 2001, gids: [] };
 const users = [ann, { uid: 1002, gid: 2002, gids: [2001, 2003] }, { uid: 1003, gid: 2003, gids: [2002] }, { uid: 1004, gid: 2004, gids: [] }];
@@ -22,7 +22,7 @@ function serve(acls: AclSource = 'local') {
   chmodSync(directory, 0o755);
   const events: string[] = [];
   const tree = openDiskTree({ directory, state: join(top, 'state'), clock: systemClock, acls, log: (_level, event) => void events.push(event) });
-  const { client, root, faults } = nfsWorld(tree);
+  const { client, root, faults } = nfsEnvironment(tree);
   onTestFinished(async () => {
     vi.unstubAllEnvs();
     await tree.close();

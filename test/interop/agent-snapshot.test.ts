@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
-import { makeSnapshot } from '../../src/image/making/snapshot.ts';
+import { buildAgentSnapshot } from '../../src/image/making/snapshot.ts';
 
 const top = fileURLToPath(new URL('../..', import.meta.url));
 const script = join(top, 'dist/agent/farm-snapshot.cjs');
@@ -30,7 +30,7 @@ test('agent and tools start from one snapshot, by the name of the plain program'
 });
 
 test('the program reads nothing of the machine on which its snapshot is made', () => {
-  // Stands in for Node.js's `require` and counts the calls that have another answer on each machine, or each time.
+  // Replaces `require` to count calls whose result depends on the machine or the time.
   const watch = `
     const text = require('node:fs').readFileSync(process.argv[1], 'utf8');
     const calls = [];
@@ -51,19 +51,19 @@ test('the program reads nothing of the machine on which its snapshot is made', (
   expect(JSON.parse(node('--eval', watch, script))).toEqual([]);
 });
 
-test.skipIf(!existsSync(join(imageRoot, 'usr/bin/node')))('an image’s own Node.js makes one, and nothing else is left', async () => {
+test.skipIf(!existsSync(join(imageRoot, 'usr/bin/node')))('an image’s own Node.js builds a snapshot and leaves no other files', async () => {
   symlinkSync(imageRoot, join(place, 'root'));
-  expect(await makeSnapshot(place, { script, name }, new AbortController().signal)).toBeUndefined();
+  expect(await buildAgentSnapshot(place, { script, name }, new AbortController().signal)).toBeUndefined();
   expect(readdirSync(place).sort()).toEqual([name, 'root']);
   expect(readFileSync(join(place, name)).length).toBeGreaterThan(1_000_000);
 });
 
-test('an image whose Node.js cannot make one says why, and an image without needs none', async () => {
+test('a failed snapshot build reports why, and an image without Node.js needs none', async () => {
   const { signal } = new AbortController();
-  expect(await makeSnapshot(place, { script, name }, signal)).toBeUndefined();
+  expect(await buildAgentSnapshot(place, { script, name }, signal)).toBeUndefined();
   mkdirSync(join(place, 'root/usr/bin'), { recursive: true });
   mkdirSync(join(place, 'root/tmp'));
   writeFileSync(join(place, 'root/usr/bin/node'), 'no program', { mode: 0o755 });
-  expect(await makeSnapshot(place, { script, name }, signal)).toMatch(/^unshare ended with /);
+  expect(await buildAgentSnapshot(place, { script, name }, signal)).toMatch(/^unshare ended with /);
   expect(readdirSync(place)).toEqual(['root']);
 });

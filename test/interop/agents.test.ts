@@ -1,4 +1,4 @@
-// Three real agents on loopback addresses: they find each other, tell the server, miss the one that dies and take it back.
+// Three real agents on loopback: discovery, reports, failure detection and rejoining.
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -8,14 +8,14 @@ import manifest from '../../package.json' with { type: 'json' };
 import { noFlags } from '../../src/cluster/entry.ts';
 import { encodeGossip, type Gossip } from '../../src/cluster/gossip.ts';
 import { gossipKey } from '../../src/cluster/key.ts';
-import { reportedMembersMax } from '../../src/cluster/messages/server/report.ts';
-import { type Launched, type Listener, launch, listenForReports, network, residentMemory, runAgent, type Workplace, workplace } from '../agent/launch.ts';
+import { maxReportedMembers } from '../../src/cluster/messages/server/report.ts';
+import { type Launched, type Listener, launch, listenForReports, network, residentMemory, runAgent, type AgentWorkspace, createAgentWorkspace } from '../agent/launch.ts';
 
-/** What a Debian node can spare: a V8 with little to do takes some 50 MiB, most of it the text of node itself. */
+/** An idle V8 takes about 50 MiB, mostly the node binary. A Debian node can spare this much. */
 const residentMax = 80;
 
 const port = 5428;
-let place: Workplace;
+let place: AgentWorkspace;
 let server: Listener;
 let serverPort: number;
 const agents = new Map<number, Launched>();
@@ -40,7 +40,7 @@ function agent(id: number): Launched {
 }
 
 beforeAll(async () => {
-  place = await workplace();
+  place = await createAgentWorkspace();
   server = await listenForReports();
   serverPort = server.port;
   writeFileSync(map(), `# three nodes\n1 ${network}.1 3\n`);
@@ -64,7 +64,7 @@ describe.sequential('three agents', () => {
     }
   });
 
-  test('are up when systemd says so, and say it soon', async () => {
+  test('report being up soon after systemd does', async () => {
     expect(server.reports.some(({ stage }) => stage === 'up')).toBe(false);
     place.finishBoot();
     for (const id of [1, 2, 3]) {
@@ -72,7 +72,7 @@ describe.sequential('three agents', () => {
     }
   });
 
-  test('show their view to people and programs', async () => {
+  test('show their view as text and JSON', async () => {
     const { status, stdout } = await runAgent(place, ['status', '--socket', agent(1).socket]);
     expect(status).toBe(0);
     expect(stdout).toMatch(/ is node 1 of cluster farm \(.*openmosix\.map\), stage up, system running\n/);
@@ -94,21 +94,21 @@ describe.sequential('three agents', () => {
     for (const id of [1, 2, 3]) expect(residentMemory(agent(id))).toBeLessThan(residentMax);
   });
 
-  test('drop and count what is no announcement, and go on', async () => {
-    const stranger = createSocket('udp4');
-    stranger.bind(0, `${network}.77`);
-    await once(stranger, 'listening');
+  test('drop and count invalid datagrams', async () => {
+    const unknownMachine = createSocket('udp4');
+    unknownMachine.bind(0, `${network}.77`);
+    await once(unknownMachine, 'listening');
     for (const bytes of [Buffer.alloc(0), Buffer.from('FARM'), Buffer.alloc(1400, 0xff), Buffer.from('GET / HTTP/1.0\r\n\r\n'.repeat(4))]) {
-      stranger.send(bytes, port, `${network}.1`);
+      unknownMachine.send(bytes, port, `${network}.1`);
     }
     await agent(1).until(/^cluster.refused reason=short from=127\S+\.77 /m);
     await agent(1).until(/^cluster.refused reason=gossip.magic from=127\S+\.77 /m);
-    stranger.close();
+    unknownMachine.close();
     const { stdout } = await runAgent(place, ['status', '--socket', agent(1).socket]);
     expect(stdout).toMatch(/^datagrams refused: .*short 2, gossip.magic 2$/m);
   });
 
-  test('take nothing that was made with another key, changed on its way, or recorded', async () => {
+  test('reject datagrams that have another key, were tampered with or are replayed', async () => {
     const view = async () => {
       const { members } = JSON.parse((await runAgent(place, ['status', '--json', '--socket', agent(1).socket])).stdout);
       // Their speeds may be measured again meanwhile.
@@ -159,7 +159,7 @@ describe.sequential('three agents', () => {
     expect(agent(1).said().slice(since)).not.toMatch(/^member\.(dead|left) /m);
   });
 
-  test('go on through a change of the key, in which some have the new one first', async () => {
+  test('keep working during a staggered key rotation', async () => {
     const [old, fresh] = ['c0ffee00'.repeat(8), 'badc0de5'.repeat(8)];
     const since = [1, 2, 3].map((id) => agent(id).said().length);
     for (const keys of [`${old}\n${fresh}\n`, `${fresh}\n${old}\n`, `${fresh}\n`]) {
@@ -177,7 +177,7 @@ describe.sequential('three agents', () => {
     for (const { age = 0 } of members) expect(age).toBeLessThan(5);
   });
 
-  test('miss one that was killed: suspect, then dead, on both others and at the server', async () => {
+  test('mark a killed agent suspect, then dead, on both peers and the server', async () => {
     const since = server.reports.length;
     const [before1, before2] = [agent(1).said().length, agent(2).said().length];
     agent(3).child.kill('SIGKILL');
@@ -196,18 +196,18 @@ describe.sequential('three agents', () => {
     }
   });
 
-  test('take it back when it starts again', async () => {
+  test('readmit it when it restarts', async () => {
     const before = agent(1).said().length;
     const old = Math.max(...server.reports.filter(({ id }) => id === 3).map(({ incarnation }) => incarnation));
     start(3);
     await agent(1).until(/^member.alive id=3 /m, before);
     const back = await server.until('of the new incarnation', (one) => one.id === 3 && one.incarnation > old && one.counts.alive === 2);
-    // It is kept: what the other runs of this machine do meanwhile does not make it less.
+    // The speed is persisted, so concurrent load cannot lower it.
     expect(back.seen[0]?.facts.speed).toBeGreaterThanOrEqual(server.reports.find(({ id }) => id === 3)?.seen[0]?.facts.speed ?? 0);
     expect(agent(3).said()).not.toMatch(/^speed\.measured[\s\S]*^agent\.started/m);
   });
 
-  test('go on without the server and find it again', async () => {
+  test('keep running without the server and reconnect', async () => {
     const before = agent(1).said().length;
     await server.close();
     await agent(1).until(/^report.failed .*ECONNREFUSED/m, before);
@@ -225,14 +225,14 @@ describe.sequential('three agents', () => {
     await agent(1).until(/^map.read .*nodes=98/m, refused);
     const report = await server.until('about the new nodes', (one) => one.id === 1 && one.counts.unknown === 95);
     expect(report.counts.alive).toBe(2);
-    expect(report.members).toHaveLength(reportedMembersMax);
+    expect(report.members).toHaveLength(maxReportedMembers);
     expect(report.members.slice(0, 2)).toMatchObject([
       { id: 2, state: 'alive' },
       { id: 3, state: 'alive' },
     ]);
   });
 
-  test('say goodbye to each other and the server on SIGTERM, within a second', async () => {
+  test('announce their departure to peers and server within a second of SIGTERM', async () => {
     const before = agent(1).said().length;
     const asked = performance.now();
     agent(2).child.kill('SIGTERM');
@@ -243,7 +243,7 @@ describe.sequential('three agents', () => {
     await server.until('of node 1 that 2 has left', (one) => one.id === 1 && one.counts.left === 1);
   });
 
-  test('say goodbye even without a server', async () => {
+  test('announce their departure even without a server', async () => {
     await server.close();
     const asked = performance.now();
     agent(3).child.kill('SIGTERM');
@@ -252,7 +252,7 @@ describe.sequential('three agents', () => {
     server = await listenForReports(serverPort);
   });
 
-  test('end when the map gives them another identity, for the next start to take it', async () => {
+  test('exit when the map changes their identity, so that a restart applies it', async () => {
     writeFileSync(map(), `7 ${network}.1 1\n`);
     expect(await agent(1).ended).toBe(2);
     expect(agent(1).said()).toMatch(/says that this machine is node 7 at \S+, it was node 1 at /);

@@ -1,4 +1,4 @@
-// Backups with restic of a farm whose node writes, and restores on which the node goes on with the file handles that it has.
+// Tests restic backups while a node writes, and restores that keep its file handles valid.
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -24,18 +24,18 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { backupFindings } from '../../src/backup/last-backup.ts';
 import { prune } from '../../src/backup/prune.ts';
-import { backupsIn, filesOfTag, filesTag, momentTag, snapshots } from '../../src/backup/repository.ts';
+import { backupsIn, filesOfTag, filesTag, stateSnapshotTag, snapshots } from '../../src/backup/repository.ts';
 import { restic } from '../../src/backup/restic.ts';
 import { formatMtree } from '../../src/image/formats/mtree.ts';
-import { bundle, ip, makeSpaces, removeSpaces } from './namespaces.ts';
+import { bundle, ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 const command = fileURLToPath(new URL('../../bin/farm', import.meta.url));
 const lacking = process.getuid?.() !== 0 ? 'root is needed' : spawnSync('restic', ['version']).status === 0 ? undefined : 'restic is missing';
 if (lacking !== undefined && process.env['CI'] !== undefined) throw new Error(`the tests of backups cannot run: ${lacking}`);
 
-/** Time for one command, in milliseconds. restic needs half a second of processor time for each of its calls, because it makes passwords slow to guess. */
-const commandTime = 120_000;
-/** True where nobody can mount a btrfs in a file: in some containers. */
+/** Each restic call spends half a CPU second on key derivation. */
+const commandTimeoutMs = 120_000;
+/** Some containers cannot loop-mount a btrfs. */
 const unmountable = spawnSync('sh', ['-c', 'losetup -f && { grep -qw btrfs /proc/filesystems || modprobe btrfs; }']).status !== 0;
 const unique = String(process.pid % 10_000);
 const spaces = { server: `bs${unique}`, node: `bn${unique}` };
@@ -54,11 +54,11 @@ function inServer(directory: string, ...args: readonly string[]): readonly strin
 }
 
 function farm(directory: string, ...args: readonly string[]): string {
-  return execFileSync('ip', inServer(directory, ...args), { encoding: 'utf8', timeout: commandTime });
+  return execFileSync('ip', inServer(directory, ...args), { encoding: 'utf8', timeout: commandTimeoutMs });
 }
 
 function refusal(directory: string, ...args: readonly string[]): string {
-  const { status, stderr } = spawnSync('ip', inServer(directory, ...args), { encoding: 'utf8', timeout: commandTime });
+  const { status, stderr } = spawnSync('ip', inServer(directory, ...args), { encoding: 'utf8', timeout: commandTimeoutMs });
   return `${stderr}status ${status}`;
 }
 
@@ -78,8 +78,8 @@ async function endServer(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
   await ended;
 }
 
-/** Gives the node an order, and returns its answer. */
-async function order(...words: readonly string[]): Promise<unknown> {
+/** Sends the node a command and returns its reply. */
+async function sendToNode(...words: readonly string[]): Promise<unknown> {
   const answer = once(answers, 'line');
   node.stdin?.write(`${JSON.stringify(words)}\n`);
   const [line] = await answer;
@@ -105,7 +105,7 @@ function makeFarm(directory: string): void {
   writeFileSync(join(directory, 'farm.yaml'), `${lines.join('\n')}\n`);
 }
 
-describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` (${lacking})`}`, { timeout: 3 * commandTime }, () => {
+describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` (${lacking})`}`, { timeout: 3 * commandTimeoutMs }, () => {
   beforeAll(async () => {
     top = mkdtempSync(join(tmpdir(), 'farm-backup-'));
     makeFarm(farmIn('old'));
@@ -120,30 +120,30 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
     await serve(farmIn('old'));
     node = spawn('ip', ['netns', 'exec', spaces.node, process.execPath, program], { stdio: ['pipe', 'pipe', 'inherit'] });
     answers = createInterface({ input: node.stdout ?? process.stdin });
-    await order('mount', '', `/debian-13/${version}`);
-    await order('mount', '/home', '/home');
+    await sendToNode('mount', '', `/debian-13/${version}`);
+    await sendToNode('mount', '/home', '/home');
   });
 
   afterAll(async () => {
     node?.stdin?.end();
     await endServer();
-    removeSpaces(Object.values(spaces));
+    removeNamespaces(Object.values(spaces));
     rmSync(top, { recursive: true, force: true });
   });
 
-  it('a node goes on after its server has lost its disk, with the files of the last backup', async () => {
-    await order('write', '/etc/motd', 'private');
-    await order('write', '/home/thesis', 'chapter 1');
-    await order('write', '/home/later', 'x');
-    await order('count', '/etc/first', '/etc/second');
+  it('a node continues with the last backup after its server loses its disk', async () => {
+    await sendToNode('write', '/etc/motd', 'private');
+    await sendToNode('write', '/home/thesis', 'chapter 1');
+    await sendToNode('write', '/home/later', 'x');
+    await sendToNode('count', '/etc/first', '/etc/second');
     const said = farm(farmIn('old'), 'backup');
     expect(said).toMatch(/state\/backup-password has the password/);
     expect(said).toMatch(/backup [0-9a-f]+: \d+ files/);
-    expect(Number(await order('stop'))).toBeGreaterThan(10);
-    await order('write', '/etc/motd', 'PRIVATE');
-    await order('write', '/home/thesis', 'CHAPTER 2');
-    await order('write', '/home/after', 'made after the backup');
-    await order('write', '/etc/after', 'made after the backup');
+    expect(Number(await sendToNode('stop'))).toBeGreaterThan(10);
+    await sendToNode('write', '/etc/motd', 'PRIVATE');
+    await sendToNode('write', '/home/thesis', 'CHAPTER 2');
+    await sendToNode('write', '/home/after', 'made after the backup');
+    await sendToNode('write', '/etc/after', 'made after the backup');
     const password = join(top, 'password');
     writeFileSync(password, readFileSync(join(farmIn('old'), 'state', 'backup-password')));
     await endServer('SIGKILL');
@@ -152,20 +152,20 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
     const restore = ['restore', '--from', join(top, 'backups'), '--password-file', password, '--to', farmIn('new')];
     expect(farm('/', ...restore)).toContain(`${farmIn('new')} is as it was at`);
     await serve(farmIn('new'));
-    await order('reconnect');
-    expect(await order('read', '/etc/motd')).toBe('private');
-    expect(await order('read', '/home/thesis')).toBe('chapter 1');
+    await sendToNode('reconnect');
+    expect(await sendToNode('read', '/etc/motd')).toBe('private');
+    expect(await sendToNode('read', '/home/thesis')).toBe('chapter 1');
     const stale = 'status 70';
-    expect(await order('read', '/home/after')).toBe(stale);
-    expect(await order('read', '/etc/after')).toBe(stale);
-    const [first, second] = [Number(await order('read', '/etc/first')), Number(await order('read', '/etc/second'))];
+    expect(await sendToNode('read', '/home/after')).toBe(stale);
+    expect(await sendToNode('read', '/etc/after')).toBe(stale);
+    const [first, second] = [Number(await sendToNode('read', '/etc/first')), Number(await sendToNode('read', '/etc/second'))];
     expect(first - second, `${first} and ${second} are of one moment`).toBeGreaterThanOrEqual(0);
     expect(first - second).toBeLessThanOrEqual(1);
     // New objects do not get the numbers of those that were lost.
-    await order('write', '/home/new', 'new');
-    await order('write', '/etc/new', 'new');
-    expect(await order('read', '/home/after')).toBe(stale);
-    expect(await order('read', '/etc/after')).toBe(stale);
+    await sendToNode('write', '/home/new', 'new');
+    await sendToNode('write', '/etc/new', 'new');
+    expect(await sendToNode('read', '/home/after')).toBe(stale);
+    expect(await sendToNode('read', '/etc/after')).toBe(stale);
     expect(readdirSync(join(farmIn('new'), 'state', 'backup'))).toEqual([]);
   });
 
@@ -174,11 +174,11 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
     const home = join(directory, 'shared', 'home');
     mkdirSync(join(home, 'ann [*]'));
     writeFileSync(join(home, 'ann [*]', 'poem'), 'first');
-    await order('write', '/etc/motd', 'monday.');
+    await sendToNode('write', '/etc/motd', 'monday.');
     farm(directory, 'backup');
     const [{ id: monday }] = JSON.parse(farm(directory, 'backup', 'list', '--json')).slice(-1);
     writeFileSync(join(home, 'ann [*]', 'poem'), 'second');
-    await order('write', '/etc/motd', 'tuesday');
+    await sendToNode('write', '/etc/motd', 'tuesday');
     farm(directory, 'backup');
     rmSync(join(home, 'ann [*]', 'poem'));
 
@@ -192,9 +192,9 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
     expect(readdirSync(home).filter((name) => name.startsWith('.farm'))).toEqual([]);
 
     expect(farm(directory, 'restore', '--node', 'n1', '--at', monday, '--force')).toContain('what n1 has written is as it was');
-    expect(await order('read', '/etc/motd')).toBe('monday.');
-    await order('write', '/etc/motd', 'goes on');
-    expect(await order('read', '/etc/motd')).toBe('goes on');
+    expect(await sendToNode('read', '/etc/motd')).toBe('monday.');
+    await sendToNode('write', '/etc/motd', 'goes on');
+    expect(await sendToNode('read', '/etc/motd')).toBe('goes on');
   });
 
   it('names the files whose data is damaged', () => {
@@ -214,19 +214,19 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
       chmodSync(path, 0o600);
       writeFileSync(path, bytes);
     }
-    const { stdout, status } = spawnSync('ip', inServer(directory, 'verify', '--from', place), { encoding: 'utf8', timeout: commandTime });
+    const { stdout, status } = spawnSync('ip', inServer(directory, 'verify', '--from', place), { encoding: 'utf8', timeout: commandTimeoutMs });
     expect(status).toBe(1);
     expect(stdout).toMatch(/^ {2}\/shared\/home\/long {2}\d{4}-\d\d-\d\d /m);
     expect(stdout).not.toMatch(/poem/);
   });
 
-  it('goes over ssh, and says what is wrong with a place', () => {
+  it('works over ssh, and explains an unusable location', () => {
     const directory = farmIn('new');
     // Stands for ssh, which starts this program on the other machine.
     writeFileSync(join(top, 'ssh'), '#!/bin/sh\necho "$@" >> "$0-calls"\nexec /usr/lib/openssh/sftp-server\n', { mode: 0o755 });
     const place = `sftp:keeper@nas:${join(top, 'far')}`;
     const env = { ...process.env, PATH: `${top}:${process.env['PATH']}` };
-    execFileSync('ip', inServer(directory, 'backup', '--to', place), { env, stdio: 'pipe', timeout: commandTime });
+    execFileSync('ip', inServer(directory, 'backup', '--to', place), { env, stdio: 'pipe', timeout: commandTimeoutMs });
     expect(readFileSync(join(top, 'ssh-calls'), 'utf8')).toMatch(/^nas -l keeper -s sftp$/m);
     expect(readdirSync(join(top, 'far'))).toContain('snapshots');
 
@@ -259,7 +259,7 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
       return id;
     };
     const times = ['2026-01-31 10:00', '2026-02-01 10:00', '2026-02-01 20:00', '2026-02-02 10:00', '2026-02-03 10:00'];
-    for (const time of times) await store(time, momentTag, filesOfTag(await store(time.replace(':00', ':01'), filesTag)));
+    for (const time of times) await store(time, stateSnapshotTag, filesOfTag(await store(time.replace(':00', ':01'), filesTag)));
     const interrupted = await store('2026-02-03 11:00', filesTag);
     expect(await prune(repository, 'lab', { daily: 2, weekly: 0, monthly: 2 })).toBe(2);
     const left = await snapshots(repository, 'lab');
@@ -314,7 +314,7 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
     expect(readdirSync(join(big, 'closed'))).toEqual([]);
   });
 
-  it('notices a disk that is gone, be it that of the backups or that of the homes', () => {
+  it('detects a missing backup or home disk', () => {
     const [directory, place] = [farmIn('unmounted'), join(top, 'usb')];
     makeFarm(directory);
     mkdirSync(join(directory, 'shared'));
@@ -354,7 +354,7 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
     mkdirSync(join(directory, 'overlays'));
     writeFileSync(join(directory, 'overlays', 'secret'), 'text', { mode: 0 });
     const args = ['--bounding-set=-dac_override,-dac_read_search', '--inh-caps=-all', process.execPath, command, '-C', directory, 'backup', '--to', place];
-    const { status, stdout } = spawnSync('setpriv', args, { encoding: 'utf8', timeout: commandTime });
+    const { status, stdout } = spawnSync('setpriv', args, { encoding: 'utf8', timeout: commandTimeoutMs });
     expect(status).toBe(2);
     expect(farm(directory, 'backup', 'list', '--to', place)).toMatch(new RegExp(`^${/backup (\w{8})/.exec(stdout)?.[1]} .* incomplete$`, 'm'));
   });
@@ -362,7 +362,7 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
   it('leaves a node its files if the disk fills up during a restore, or the restore is killed', async () => {
     const [directory, place] = [farmIn('new'), join(top, 'of-full')];
     const trees = join(directory, 'state', 'private');
-    await order('write', '/etc/large', 'x'.repeat(20_000));
+    await sendToNode('write', '/etc/large', 'x'.repeat(20_000));
     await endServer();
     renameSync(trees, join(top, 'trees'));
     mkdirSync(trees);
@@ -379,7 +379,7 @@ describe.skipIf(lacking !== undefined)(`backups${lacking === undefined ? '' : ` 
       mkdirSync(join(top, 'killing'));
       writeFileSync(join(top, 'killing', 'sync'), '#!/bin/sh\nkill -KILL "$PPID"\n', { mode: 0o755 });
       const env = { ...process.env, PATH: `${join(top, 'killing')}:${process.env['PATH']}` };
-      expect(spawnSync('ip', inServer(directory, ...restore), { env, timeout: commandTime }).signal).toBe('SIGKILL');
+      expect(spawnSync('ip', inServer(directory, ...restore), { env, timeout: commandTimeoutMs }).signal).toBe('SIGKILL');
       execFileSync('diff', ['-r', join(top, 'trees', 'n1'), join(trees, 'n1')]);
       farm(directory, ...restore);
       expect(readdirSync(trees)).toEqual(['n1']);

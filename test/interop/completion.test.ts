@@ -1,4 +1,4 @@
-// bash itself, asked what Tab would do.
+// Tests tab completion in a real bash.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

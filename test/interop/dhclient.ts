@@ -1,18 +1,18 @@
-// ISC's dhclient in a network namespace. With a lease, the client goes on as a daemon, which is found by its pid file.
+// Runs ISC dhclient in a network namespace. With a lease it daemonises, and is tracked by its pid file.
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { vi } from 'vitest';
 import { inside } from './namespaces.ts';
 
-const patience = { timeout: 20_000 };
+const timeout = { timeout: 20_000 };
 
-/** Asks for a lease once, and gives all that the client said. The daemon writes its pid file only after the command has returned, so this waits for the file. */
+/** Requests a lease and returns the output. Waits for the pid file, which the daemon writes after the command returns. */
 export async function startDhclient(where: string, pidFile: string, args: readonly string[]): Promise<string> {
   const said = await inside(where, 'dhclient', ['-1', '-pf', pidFile, ...args]);
-  if (said.endsWith('\nstatus 0\n')) await vi.waitUntil(() => existsSync(pidFile) && readFileSync(pidFile, 'utf8').endsWith('\n'), patience);
+  if (said.endsWith('\nstatus 0\n')) await vi.waitUntil(() => existsSync(pidFile) && readFileSync(pidFile, 'utf8').endsWith('\n'), timeout);
   return said;
 }
 
-/** Ends the daemon, if there is one, without a word to the server. */
+/** Kills the daemon, if any, without releasing the lease. */
 export function killDhclient(pidFile: string): void {
   if (!existsSync(pidFile)) return;
   process.kill(Number(readFileSync(pidFile, 'utf8')));

@@ -1,9 +1,9 @@
-// Dynamic leases with other people's clients: taken, renewed, given back, given to another, kept through kill -9. The wires are those of dhcp.test.ts.
+// Tests dynamic leases with third-party clients: acquire, renew, release, reassign, survive kill -9. Topology as in dhcp.test.ts.
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect } from 'vitest';
 import { killDhclient, releaseDhclient, startDhclient } from './dhclient.ts';
-import { closeServices, folder, inside, ip, isRoot, layWires, pool, removeWires, serve, space, tryWith, udhcpc } from './dhcp-wires.ts';
+import { closeServices, folder, inside, ip, isRoot, layWires, pool, removeWires, serve, space, testRequiring, udhcpc } from './dhcp-wires.ts';
 
 const servePool = (first: number, last: number, more: object = {}) => serve('sa', '10.77.1.1', {}, { pools: [pool('1', first, last)], ...more });
 
@@ -21,7 +21,7 @@ const addressIn = (said: string) => /new_ip_address=(\S+)/.exec(said)?.[1];
 beforeAll(async () => {
   if (!isRoot) return;
   await layWires();
-  // dhclient asks again after a second, and not after ten. `hasty` is `two`, who soon gives up.
+  // Retry after one second instead of ten. `hasty` is `two` with a short timeout.
   const asks = 'initial-interval 1;\nbackoff-cutoff 2;\n';
   for (const who of ['one', 'two']) writeFileSync(join(folder, `${who}.conf`), `send dhcp-client-identifier "${who}";\ntimeout 12;\n${asks}`);
   writeFileSync(join(folder, 'hasty.conf'), `send dhcp-client-identifier "two";\ntimeout 2;\n${asks}`);
@@ -43,7 +43,7 @@ afterAll(() => {
 });
 
 describe('a range of one address', () => {
-  tryWith(['dhclient'], 'is one client’s until it gives it back, and then another’s', async () => {
+  testRequiring(['dhclient'], 'is one client’s until it gives it back, and then another’s', async () => {
     const service = await servePool(50, 50);
     expect(addressIn(await dhclient('one'))).toBe('10.77.1.50');
     expect(addressIn(await dhclient('two', 'hasty'))).toBeUndefined();
@@ -58,7 +58,7 @@ describe('a range of one address', () => {
 });
 
 describe('a range of several', () => {
-  tryWith(['dhclient'], 'two clients at once get two addresses, and keep them when they come back', async () => {
+  testRequiring(['dhclient'], 'two clients at once get two addresses, and keep them when they come back', async () => {
     await servePool(50, 59);
     const first = (await Promise.all([dhclient('one'), dhclient('two')])).map(addressIn);
     expect(new Set(first).size).toBe(2);
@@ -69,7 +69,7 @@ describe('a range of several', () => {
     expect(again[0]).toContain('reason=REBOOT');
   });
 
-  tryWith(['dhclient'], 'a server that is killed and started again knows its leases', async () => {
+  testRequiring(['dhclient'], 'a server that is killed and started again knows its leases', async () => {
     const service = await servePool(50, 59);
     const one = addressIn(await dhclient('one'));
     killDhclient(pidOf('one'));
@@ -83,9 +83,9 @@ describe('a range of several', () => {
     expect(addressIn(await dhclient('two'))).not.toBe(one);
   });
 
-  tryWith(['udhcpc'], 'a lease is renewed at half its time, by unicast', async () => {
+  testRequiring(['udhcpc'], 'a lease is renewed at half its time, by unicast', async () => {
     const service = await servePool(50, 59, { pools: [pool('1', 50, 59, { leaseSeconds: 4 })] });
-    // In the foreground and for good, with the script of the system in miniature: without the address it could not renew.
+    // Runs in the foreground with a minimal script that sets the address, which renewal needs.
     const script = join(folder, 'configure');
     writeFileSync(script, '#!/bin/sh\n[ "$1" = bound ] && ip addr replace $ip/24 dev $interface\n[ "$1" = renew ] && kill $PPID\nexit 0\n', { mode: 0o755 });
     await inside(space.a, 'udhcpc', ['-i', 'a0', '-f', '-n', '-s', script]);
@@ -93,7 +93,7 @@ describe('a range of several', () => {
     expect(renewed).toMatchObject({ asked: 'REQUEST', address: expect.stringMatching(/^10\.77\.1\.5/) });
   });
 
-  tryWith(['udhcpc'], 'an address that somebody uses already is not given', async () => {
+  testRequiring(['udhcpc'], 'an address that somebody uses already is not given', async () => {
     ip('-n', space.a, 'addr', 'add', '10.77.1.50/24', 'dev', 'a0');
     await servePool(50, 51);
     expect(await udhcpc(space.a, 'a0', '-t', '8')).toContain('bound ip=10.77.1.51');

@@ -5,7 +5,7 @@ import { systemClock } from '../../src/base/clock.ts';
 import type { Log } from '../../src/base/log.ts';
 import { openLeases } from '../../src/dhcp/leases/lease-store.ts';
 import { openProber } from '../../src/dhcp/leases/prober.ts';
-import type { DhcpHost, DhcpMode, Pool } from '../../src/dhcp/questions.ts';
+import type { DhcpHost, DhcpMode, Pool } from '../../src/dhcp/callbacks.ts';
 import { startDhcpServer } from '../../src/dhcp/server.ts';
 
 export interface InteropFarm {
@@ -36,7 +36,7 @@ for (const pool of pools) await leases.prepare(pool);
 const service = await startDhcpServer({
   address: ipv4(server),
   interface: name,
-  questions: {
+  callbacks: {
     mode: () => farm.mode ?? 'full',
     isServer: (address) => address === server,
     place: ({ mac, link }) => {

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { afterAll, afterEach, beforeAll, describe, expect } from 'vitest';
-import { closeServices, folder, host, inside, ip, isRoot, layWires, macs, pool, removeWires, serve, space, tryWith, udhcpc } from './dhcp-wires.ts';
+import { closeServices, folder, host, inside, ip, isRoot, layWires, macs, pool, removeWires, serve, space, testRequiring, udhcpc } from './dhcp-wires.ts';
 
 let relay: ChildProcess | undefined;
 
@@ -33,14 +33,14 @@ afterAll(() => {
 });
 
 describe('behind dhcrelay', () => {
-  tryWith(['dhcrelay', 'udhcpc'], 'a registered machine gets the address it has there', async () => {
+  testRequiring(['dhcrelay', 'udhcpc'], 'a registered machine gets the address it has there', async () => {
     const service = await serve('sr', '10.77.3.1', { [macs.c]: host('4', 'n4') });
     await startRelay();
     expect(await udhcpc(space.c, 'c0')).toContain('bound ip=10.77.4.7');
     expect(await service.heard('dhcp.ack')).toMatchObject({ relay: '10.77.4.1', route: 'relay', node: 'n4' });
   });
 
-  tryWith(['dhcrelay', 'udhcpc'], 'a stranger gets one of the range of its network, and what goes with it', async () => {
+  testRequiring(['dhcrelay', 'udhcpc'], 'a stranger gets one of the range of its network, and what goes with it', async () => {
     const service = await serve('sr', '10.77.3.1', {}, { pools: [pool('3', 50, 59), pool('4', 60, 69)] });
     await startRelay();
     const said = await udhcpc(space.c, 'c0', '-t', '6');
@@ -49,7 +49,7 @@ describe('behind dhcrelay', () => {
     expect(await service.heard('dhcp.ack')).toMatchObject({ relay: '10.77.4.1', route: 'relay' });
   });
 
-  tryWith(['dhcrelay', 'udhcpc', 'dhcping'], 'a renewal comes straight from the client and is answered there', async () => {
+  testRequiring(['dhcrelay', 'udhcpc', 'dhcping'], 'a renewal comes straight from the client and is answered there', async () => {
     const service = await serve('sr', '10.77.3.1', { [macs.c]: host('4', 'n4') });
     await startRelay();
     await udhcpc(space.c, 'c0');

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { afterAll, afterEach, beforeAll, describe, expect } from 'vitest';
 import { encodePacket } from '../../src/dhcp/packet.ts';
 import { message } from '../dhcp/packets.ts';
-import { closeServices, folder, host, inside, ip, isRoot, layWires, macs, removeWires, serve, space, tryWith, udhcpc } from './dhcp-wires.ts';
+import { closeServices, folder, host, inside, ip, isRoot, layWires, macs, removeWires, serve, space, testRequiring, udhcpc } from './dhcp-wires.ts';
 
 const file = join(folder, 'wire.pcap');
 const mac = macs.a.replaceAll(':', '');
@@ -54,7 +54,7 @@ afterAll(() => {
 });
 
 describe('a client without an address', () => {
-  tryWith(['udhcpc', 'tcpdump'], 'that clears the broadcast flag gets frames of its own, without an ARP question', async () => {
+  testRequiring(['udhcpc', 'tcpdump'], 'that clears the broadcast flag gets frames of its own, without an ARP question', async () => {
     const service = await serve('sa', '10.77.1.1', { [macs.a]: host('1', 'n1') });
     const stop = await capture();
     expect(await udhcpc(space.a, 'a0')).toContain('bound ip=10.77.1.7');
@@ -64,7 +64,7 @@ describe('a client without an address', () => {
     expect((await service.heard('dhcp.ack'))['route']).toBe('unconfigured');
   });
 
-  tryWith(['udhcpc', 'tcpdump'], 'that sets it gets broadcasts', async () => {
+  testRequiring(['udhcpc', 'tcpdump'], 'that sets it gets broadcasts', async () => {
     const service = await serve('sa', '10.77.1.1', { [macs.a]: host('1', 'n1') });
     const stop = await capture();
     expect(await udhcpc(space.a, 'a0', '-B')).toContain('bound ip=10.77.1.7');
@@ -72,7 +72,7 @@ describe('a client without an address', () => {
     expect((await service.heard('dhcp.ack'))['route']).toBe('broadcast');
   });
 
-  tryWith(['tcpdump'], 'that sends the same message again gets a broadcast', async () => {
+  testRequiring(['tcpdump'], 'that sends the same message again gets a broadcast', async () => {
     const service = await serve('sa', '10.77.1.1', { [macs.a]: host('1', 'n1') });
     const stop = await capture();
     const discover = encodePacket(message('discover', [], { chaddr: Buffer.from(mac, 'hex') })).toString('hex');
@@ -87,8 +87,8 @@ describe('a client without an address', () => {
     expect(replies(await stop())).toEqual([`${mac} 10.77.1.7:68`, 'ffffffffffff 255.255.255.255:68']);
   });
 
-  tryWith(['udhcpc', 'tcpdump'], 'gets broadcasts where no frames can be sent, and that is said once', async () => {
-    // Without the right to packet sockets (CAP_NET_RAW) a socket cannot be tied either, so the interface itself is the obstacle: it is down at first.
+  testRequiring(['udhcpc', 'tcpdump'], 'gets broadcasts where no frames can be sent, and that is said once', async () => {
+    // Dropping CAP_NET_RAW would also prevent binding to the device, so start with the interface down instead.
     ip('-n', space.server, 'link', 'set', 'sa', 'down');
     const service = await serve('sa', '10.77.1.1', { [macs.a]: host('1', 'n1') });
     ip('-n', space.server, 'link', 'set', 'sa', 'up');

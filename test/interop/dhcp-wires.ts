@@ -1,11 +1,11 @@
-// The wires of dhcp.test.ts and its neighbours: network namespaces joined by veth, and the programs that run in them.
+// Network namespaces, veth links and programs for the DHCP interop tests.
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'vitest';
-import { bundle, inside, ip, makeSpaces, removeSpaces, Told } from './namespaces.ts';
+import { bundle, inside, ip, makeSpaces, removeNamespaces, ServiceProcess } from './namespaces.ts';
 
 export { inside, ip } from './namespaces.ts';
 
@@ -24,8 +24,8 @@ function missing(programs: readonly string[]): string | undefined {
   return absent.length === 0 ? undefined : `needs ${absent.join(', ')}`;
 }
 
-/** Skips with a reason where a program is missing, and fails there if this is CI, where nothing may be missing. */
-export function tryWith(programs: readonly string[], name: string, body: () => Promise<void>): void {
+/** Skips the test if a program is missing, or fails it in CI. */
+export function testRequiring(programs: readonly string[], name: string, body: () => Promise<void>): void {
   const reason = missing(programs);
   if (reason !== undefined && process.env['CI'] !== undefined) throw new Error(`${name}: ${reason}`);
   test.skipIf(reason !== undefined)(reason === undefined ? name : `${name} (${reason})`, body);
@@ -61,14 +61,14 @@ export function udhcpc(where: string, name: string, ...args: string[]): Promise<
   return inside(where, 'udhcpc', ['-i', name, '-f', '-q', '-n', '-t', '3', '-T', '1', '-s', join(folder, 'print'), ...args]);
 }
 
-class Server extends Told {
+class Server extends ServiceProcess {
   /** The names of the first events after `ready`, once there are that many. */
   async events(count: number): Promise<readonly string[]> {
     while (this.lines.length <= count) await this.more(`${count} events`);
     return this.lines.slice(1, 1 + count).map(({ event }) => event);
   }
 
-  /** As a power cut would. */
+  /** Simulates a power cut. */
   async kill(): Promise<void> {
     const exit = once(this.child, 'exit');
     this.child.kill('SIGKILL'); // `ip netns exec` has become the program
@@ -87,8 +87,8 @@ export async function serve(name: string, address: string, hosts: Record<string,
   return told;
 }
 
-/** Starts it where it cannot start, and gives what it says. */
-export function serveInVain(name: string): Promise<string> {
+/** Starts the service where it must fail, and returns its output. */
+export function serveExpectingFailure(name: string): Promise<string> {
   return inside(space.server, process.execPath, [service, name, '10.77.1.1', JSON.stringify({ hosts: {}, leases: join(folder, 'vain') })]);
 }
 
@@ -127,5 +127,5 @@ export async function layWires(): Promise<void> {
 }
 
 export function removeWires(): void {
-  removeSpaces(Object.values(space));
+  removeNamespaces(Object.values(space));
 }

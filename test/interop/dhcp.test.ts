@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect } from 'vitest';
 import { killDhclient, releaseDhclient, startDhclient } from './dhclient.ts';
-import { closeServices, folder, host, inside, ip, isRoot, layWires, macs, removeWires, serve, serveInVain, space, tryWith, udhcpc } from './dhcp-wires.ts';
+import { closeServices, folder, host, inside, ip, isRoot, layWires, macs, removeWires, serve, serveExpectingFailure, space, testRequiring, udhcpc } from './dhcp-wires.ts';
 
 const serveA = (more: object = {}) => serve('sa', '10.77.1.1', { [macs.a]: host('1', 'n1', more) });
 
@@ -28,7 +28,7 @@ afterAll(() => {
 });
 
 describe('an operating system’s client', () => {
-  tryWith(['udhcpc'], 'udhcpc gets its address and all that goes with it', async () => {
+  testRequiring(['udhcpc'], 'udhcpc gets its address and all that goes with it', async () => {
     const service = await serveA();
     const said = await udhcpc(space.a, 'a0', '-O', 'rootpath', '-O', 'hostname');
     expect(said).toContain('bound ip=10.77.1.7');
@@ -49,25 +49,25 @@ describe('an operating system’s client', () => {
     expect(await service.events(2)).toEqual(['dhcp.offer', 'dhcp.ack']);
   });
 
-  tryWith(['udhcpc'], 'a lease without end is understood', async () => {
+  testRequiring(['udhcpc'], 'a lease without end is understood', async () => {
     await serveA({ leaseSeconds: 0xffffffff });
     expect(await udhcpc(space.a, 'a0')).toContain('bound lease=4294967295');
   });
 
-  tryWith(['udhcpc'], 'a broadcast is answered too, and an address that is not its own is not given to it', async () => {
+  testRequiring(['udhcpc'], 'a broadcast is answered too, and an address that is not its own is not given to it', async () => {
     await serveA();
     expect(await udhcpc(space.a, 'a0', '-B', '-r', '10.77.1.99')).toContain('bound ip=10.77.1.7');
   });
 
-  tryWith(['busybox'], 'busybox, whose client an initramfs has', async () => {
+  testRequiring(['busybox'], 'busybox, whose client an initramfs has', async () => {
     await serveA();
     const args = ['udhcpc', '-i', 'a0', '-f', '-q', '-n', '-t', '3', '-T', '1', '-s', join(folder, 'print')];
     expect(await inside(space.a, 'busybox', args)).toContain('bound ip=10.77.1.7');
   });
 
-  tryWith(['/lib/systemd/systemd-networkd'], 'systemd-networkd configures its interface', async () => {
+  testRequiring(['/lib/systemd/systemd-networkd'], 'systemd-networkd configures its interface', async () => {
     const service = await serveA();
-    // One of its own: without udev, which it does not wait for if /sys is read-only, and with a /run that nobody shares.
+    // Isolate the client: a read-only /sys stops it waiting for udev, and /run is private.
     const script = [
       'mount -o remount,bind,ro /sys && mount -t tmpfs tmpfs /run && mkdir -p /run/systemd/network && mkfifo /run/said || exit 1',
       "printf '[Match]\\nName=a0\\n[Network]\\nDHCP=ipv4\\nLinkLocalAddressing=no\\nIPv6AcceptRA=no\\n' > /run/systemd/network/a0.network",
@@ -80,7 +80,7 @@ describe('an operating system’s client', () => {
     expect(await service.events(2)).toEqual(['dhcp.offer', 'dhcp.ack']);
   });
 
-  tryWith(['dhclient'], 'dhclient binds, comes back with the address it had, and releases it', async () => {
+  testRequiring(['dhclient'], 'dhclient binds, comes back with the address it had, and releases it', async () => {
     const service = await serveA();
     const pid = join(folder, 'dhclient.pid');
     const common = ['-sf', join(folder, 'dhclient-print'), '-lf', join(folder, 'leases'), '-cf', '/dev/null', 'a0'];
@@ -100,7 +100,7 @@ describe('an operating system’s client', () => {
     expect(await service.heard('dhcp.release')).toMatchObject({ address: '10.77.1.7', node: 'n1' });
   });
 
-  tryWith(['dhclient'], 'dhclient that remembers an address of another life is refused and gets the right one', async () => {
+  testRequiring(['dhclient'], 'dhclient that remembers an address of another life is refused and gets the right one', async () => {
     const service = await serveA();
     const leases = join(folder, 'old-leases');
     const lease = ['interface "a0";', 'fixed-address 10.77.1.99;', 'option subnet-mask 255.255.255.0;', 'option dhcp-server-identifier 10.77.1.1;'];
@@ -113,7 +113,7 @@ describe('an operating system’s client', () => {
     killDhclient(pid);
   });
 
-  tryWith(['dhcping'], 'dhcping finds it alive by INFORM and by REQUEST', async () => {
+  testRequiring(['dhcping'], 'dhcping finds it alive by INFORM and by REQUEST', async () => {
     const service = await serveA();
     ip('-n', space.a, 'addr', 'add', '10.77.1.7/24', 'dev', 'a0');
     expect(await inside(space.a, 'dhcping', ['-i', '-s', '10.77.1.1', '-c', '10.77.1.7', '-h', macs.a])).toContain('Got answer from: 10.77.1.1');
@@ -121,10 +121,10 @@ describe('an operating system’s client', () => {
     expect(await service.events(2)).toEqual(['dhcp.inform', 'dhcp.ack']);
   });
 
-  tryWith([], 'the npm package dhcp, as a client, binds', async () => {
+  testRequiring([], 'the npm package dhcp, as a client, binds', async () => {
     const service = await serveA();
     const client = fileURLToPath(new URL('dhcp-npm-client.cjs', import.meta.url));
-    // It clears the broadcast flag, and yet hears nothing that is sent to an address its system does not have (RFC 2131 4.1 wants the flag then).
+    // The client clears the broadcast flag but cannot receive unicast to an unconfigured address, contrary to RFC 2131 4.1.
     ip('-n', space.a, 'addr', 'add', '10.77.1.7/24', 'dev', 'a0');
     ip('-n', space.a, 'route', 'add', '255.255.255.255/32', 'dev', 'a0');
     expect(await inside(space.a, process.execPath, [client, macs.a])).toContain('BOUND 10.77.1.7');
@@ -134,7 +134,7 @@ describe('an operating system’s client', () => {
 });
 
 describe('a boot ROM', () => {
-  tryWith(['bootpc'], 'bootpc, which speaks BOOTP only, gets its address and boot file', async () => {
+  testRequiring(['bootpc'], 'bootpc, which speaks BOOTP only, gets its address and boot file', async () => {
     const service = await serveA();
     ip('-n', space.a, 'route', 'replace', '255.255.255.255/32', 'dev', 'a0');
     const said = await inside(space.a, 'bootpc', ['--dev', 'a0', '--serverbcast', '--returniffail', '--timeoutwait', '5']);
@@ -146,7 +146,7 @@ describe('a boot ROM', () => {
 
   const pxe = ['-V', 'PXEClient:Arch:00000:UNDI:002001', '-x', '0x5d:0000', '-x', '0x61:0000112233445566778899aabbccddeeff'];
 
-  tryWith(['udhcpc'], 'a BIOS PXE ROM, played by udhcpc', async () => {
+  testRequiring(['udhcpc'], 'a BIOS PXE ROM, played by udhcpc', async () => {
     const service = await serveA();
     const said = await udhcpc(space.a, 'a0', ...pxe, '-O', '43', '-O', '60', '-O', '97', '-O', 'tftp', '-O', 'bootfile');
     for (const line of ['boot_file=undionly.kpxe', 'bootfile=undionly.kpxe', 'siaddr=10.77.1.1', 'tftp=10.77.1.1', 'opt43=060108ff']) {
@@ -157,19 +157,19 @@ describe('a boot ROM', () => {
     expect(await service.heard('dhcp.offer')).toMatchObject({ client: 'bios/rom', file: 'undionly.kpxe', node: 'n1' });
   });
 
-  tryWith(['udhcpc'], 'a UEFI PXE ROM', async () => {
+  testRequiring(['udhcpc'], 'a UEFI PXE ROM', async () => {
     await serveA();
     expect(await udhcpc(space.a, 'a0', '-V', 'PXEClient:Arch:00007:UNDI:003000', '-x', '0x5d:0007')).toContain('bound boot_file=ipxe.efi\n');
   });
 
-  tryWith(['udhcpc'], 'UEFI HTTP boot', async () => {
+  testRequiring(['udhcpc'], 'UEFI HTTP boot', async () => {
     await serveA();
     const said = await udhcpc(space.a, 'a0', '-V', 'HTTPClient:Arch:00016:UNDI:003000', '-x', '0x5d:0010', '-O', '60', '-O', 'bootfile');
     expect(said).toContain('bound bootfile=http://10.77.1.1/boot/efi-x64.efi\n');
     expect(said).toContain(`bound vendor=HTTPClient\n`);
   });
 
-  tryWith(['udhcpc'], 'iPXE is given its script and no other loader', async () => {
+  testRequiring(['udhcpc'], 'iPXE is given its script and no other loader', async () => {
     const service = await serveA();
     const said = await udhcpc(space.a, 'a0', ...pxe, '-x', '0x4d:69505845', '-O', '175');
     expect(said).toContain('bound boot_file=http://10.77.1.1/boot.ipxe\n');
@@ -179,7 +179,7 @@ describe('a boot ROM', () => {
 });
 
 describe('interfaces', () => {
-  tryWith(['udhcpc'], 'two services on port 67 answer each on its own wire', async () => {
+  testRequiring(['udhcpc'], 'two services on port 67 answer each on its own wire', async () => {
     const a = await serveA();
     const b = await serve('sb', '10.77.2.1', { [macs.b]: host('2', 'n2') });
     expect(await udhcpc(space.a, 'a0')).toContain('bound ip=10.77.1.7');
@@ -191,7 +191,7 @@ describe('interfaces', () => {
     ]);
   });
 
-  tryWith(['udhcpc'], 'a broadcast on the other wire is not heard', async () => {
+  testRequiring(['udhcpc'], 'a broadcast on the other wire is not heard', async () => {
     const service = await serve('sa', '10.77.1.1', { [macs.a]: host('1', 'n1'), [macs.b]: host('1', 'n2') });
     expect(await udhcpc(space.b, 'b0')).not.toContain('bound');
     expect(await udhcpc(space.a, 'a0')).toContain('bound');
@@ -199,19 +199,19 @@ describe('interfaces', () => {
     expect(service.lines.map(({ mac }) => mac)).not.toContain(macs.b);
   });
 
-  tryWith([], 'a second service on the same wire is told who stands in its way', async () => {
+  testRequiring([], 'a second service on the same wire is told who stands in its way', async () => {
     await serveA();
-    await expect(serveInVain('sa')).resolves.toContain('port.taken');
-    await expect(serveInVain('sz')).resolves.toContain('interface.absent');
+    await expect(serveExpectingFailure('sa')).resolves.toContain('port.taken');
+    await expect(serveExpectingFailure('sz')).resolves.toContain('interface.absent');
   });
 
-  tryWith(['udhcpc'], 'a stranger is seen, and not answered', async () => {
+  testRequiring(['udhcpc'], 'a stranger is seen, and not answered', async () => {
     const service = await serve('sb', '10.77.2.1', {});
     expect(await udhcpc(space.b, 'b0')).not.toContain('bound');
     expect(await service.heard('dhcp.ignore')).toMatchObject({ reason: 'unknown-machine', mac: macs.b });
   });
 
-  tryWith(['udhcpc', 'dnsmasq'], 'a relay (dnsmasq) brings a node of another network', async () => {
+  testRequiring(['udhcpc', 'dnsmasq'], 'a relay (dnsmasq) brings a node of another network', async () => {
     const service = await serve('sr', '10.77.3.1', { [macs.c]: host('4', 'n4') });
     const relay = spawn(
       'ip',
@@ -221,7 +221,7 @@ describe('interfaces', () => {
       },
     );
     try {
-      // The relay says nothing when it is ready: the client asks until it is.
+      // The relay does not signal readiness, so the client retries.
       const said = await inside(space.c, 'udhcpc', ['-i', 'c0', '-f', '-q', '-n', '-t', '20', '-T', '1', '-s', join(folder, 'print')]);
       expect(said).toContain('bound ip=10.77.4.7');
       expect(await service.heard('dhcp.ack')).toMatchObject({ relay: '10.77.4.1', route: 'relay' });

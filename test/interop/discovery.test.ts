@@ -1,11 +1,11 @@
-// Agents without a map, each in a network namespace of its own on one bridge: they find each other by multicast, and hear a goodbye.
+// Tests multicast discovery and departure of agents without a map, in bridged network namespaces.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { bundle, inside, ip, makeSpaces, removeSpaces } from './namespaces.ts';
+import { bundle, inside, ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 const tag = `fdisc${process.pid % 100_000}`;
 const wire = `${tag}w`;
@@ -46,7 +46,7 @@ beforeAll(async () => {
 
 afterAll(() => {
   for (const agent of agents.values()) agent.kill('SIGKILL');
-  removeSpaces([wire, ...spaces]);
+  removeNamespaces([wire, ...spaces]);
   rmSync(folder, { recursive: true, force: true });
 });
 
@@ -61,7 +61,7 @@ describe.sequential('agents without a map', () => {
     for (const id of [1, 2]) expect(said.get(id)?.match(/^agent.started /gm)).toHaveLength(1);
   });
 
-  test('hear a goodbye, and forget who said it', async () => {
+  test('forget an agent that announces its departure', async () => {
     agents.get(3)?.kill('SIGTERM');
     for (const id of [1, 2]) await hear(id, /^map.read file=discovery nodes=3\n(?:.*\n)*?map.read file=discovery nodes=2$/m);
     const status = await inside(spaces[0]!, process.execPath, [join(folder, 'agent.mjs'), 'status', '--socket', join(folder, '1.sock')]);

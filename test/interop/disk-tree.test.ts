@@ -11,7 +11,7 @@ import type { DiskTree } from '../../src/tree/disk/disk-tree.ts';
 import { openDiskTree } from '../../src/tree/disk/open-disk-tree.ts';
 import { loopback, singleExport, testKey } from '../support/nfs-farm.ts';
 import { startTestNfs } from '../support/nfs-server.ts';
-import { at, refusal, text } from '../tree/disk/world.ts';
+import { at, treeErrorCode, text } from '../tree/disk/fixture.ts';
 
 const execute = promisify(execFile);
 const clock = { now: () => Date.now() };
@@ -95,11 +95,11 @@ describe('with libnfs', () => {
 });
 
 describe('on a file system', () => {
-  test('that is full, a write says so and the rest goes on', async () => {
+  test('that is full, writes fail and other calls work', async () => {
     const directory = mount('small', '-t', 'tmpfs', '-o', 'size=2m', 'tmpfs');
     const tree = openTree(directory);
     const id = tree.create(tree.root, 'f', { kind: 'file' }, {});
-    expect(refusal(() => tree.write(id, 0, Buffer.alloc(3 << 20)))).toBe('NOSPC');
+    expect(treeErrorCode(() => tree.write(id, 0, Buffer.alloc(3 << 20)))).toBe('NOSPC');
     expect(tree.space().freeBytes).toBe(0);
     tree.remove(tree.root, 'f');
     const next = tree.create(tree.root, 'f', { kind: 'file' }, {});
@@ -109,7 +109,7 @@ describe('on a file system', () => {
     await tree.close();
   });
 
-  test('that is read-only, changes say so and reading goes on', async () => {
+  test('that is read-only, changes fail and reads work', async () => {
     const directory = mount('readonly', '-t', 'tmpfs', 'tmpfs');
     writeFileSync(join(directory, 'f'), 'read me');
     const tree = openTree(directory);
@@ -122,7 +122,7 @@ describe('on a file system', () => {
       () => tree.change(id, { mode: 0 }),
       () => tree.remove(tree.root, 'f'),
     ]) {
-      expect(refusal(act)).toBe('ROFS');
+      expect(treeErrorCode(act)).toBe('ROFS');
     }
     expect(text(tree, id)).toBe('read me');
     await tree.close();
@@ -135,10 +135,10 @@ describe('on a file system', () => {
     const id = at(tree, 'd');
     mount('outer/d', '-t', 'tmpfs', 'tmpfs');
     writeFileSync(join(directory, 'd/f'), 'secret');
-    expect(refusal(() => tree.lookup(tree.root, 'd'))).toBe('ACCES');
-    expect(refusal(() => tree.removeDirectory(tree.root, 'd'))).toBe('ACCES');
+    expect(treeErrorCode(() => tree.lookup(tree.root, 'd'))).toBe('ACCES');
+    expect(treeErrorCode(() => tree.removeDirectory(tree.root, 'd'))).toBe('ACCES');
     expect([...tree.entries(tree.root, 0)]).toEqual([]);
-    expect(refusal(() => tree.lookup(id, 'f'))).not.toBe(undefined);
+    expect(treeErrorCode(() => tree.lookup(id, 'f'))).not.toBe(undefined);
     await tree.close();
   });
 
@@ -178,11 +178,11 @@ describe('on a file system', () => {
     writeFileSync(join(directory, 'd/g'), 'another');
     expect(text(tree, changed)).toBe('upper');
     expect([at(tree, 'd'), tree.lookup(folder, 'f')]).toEqual([folder, changed]);
-    expect(refusal(() => text(tree, replaced))).toBe('STALE');
+    expect(treeErrorCode(() => text(tree, replaced))).toBe('STALE');
     await tree.close();
   });
 
-  test('what is made belongs to whom it shall: owner, set-id bits, devices', async () => {
+  test('new objects get the right owner, set-id bits and device numbers', async () => {
     mkdirSync(join(base, 'tree'));
     const tree = openTree(join(base, 'tree'));
     const owned = { uid: 1234, gid: 4_000_000_000, mode: 0o6755 };

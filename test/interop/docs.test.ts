@@ -52,7 +52,7 @@ async function preparedFarm(directory: string): Promise<void> {
   await makeDebian(directory);
 }
 
-/** undefined: it was done by hand here, or is elsewhere. */
+/** Returns undefined if the command was emulated here or is tested elsewhere. */
 function run(cwd: string, { command, output }: Documented): { readonly printed: string; readonly status: number | null } | undefined {
   const [, file] = /^cat (\S+)$/.exec(command) ?? [];
   if (file !== undefined && output !== undefined) {
@@ -94,7 +94,7 @@ async function makeDebian(directory: string): Promise<void> {
   await makeImage(join(directory, 'images'), { name: 'debian-13', files: { 'etc/hostname': 'x' } });
 }
 
-it('nothing is listed as elsewhere that stands nowhere', () => {
+it('every command listed as tested elsewhere appears in the docs', () => {
   const all = pages.flatMap((page) => documentedCommands(readFileSync(path(page), 'utf8')).map(({ command }) => command));
   expect(all.length).toBeGreaterThan(50);
   const unused = elsewhere.filter(([pattern]) => !all.some((command) => pattern.test(command)));

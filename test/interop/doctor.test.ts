@@ -1,4 +1,4 @@
-// farm doctor on a wire on which dnsmasq gives addresses, and on one where nobody does.
+// Tests farm doctor on networks with and without dnsmasq.
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -17,11 +17,11 @@ beforeAll(() => {
   ip('-n', here, 'link', 'add', 'eth1', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', there);
   ip('-n', here, 'addr', 'add', '10.11.0.1/24', 'dev', 'eth1');
   ip('-n', there, 'addr', 'add', '10.11.0.254/24', 'dev', 'eth0');
-  for (const [space, card] of [
+  for (const [space, nic] of [
     [here, 'eth1'],
     [there, 'eth0'],
   ] as const)
-    ip('-n', space, 'link', 'set', card, 'up');
+    ip('-n', space, 'link', 'set', nic, 'up');
   execFileSync(command, ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24']);
 });
 afterAll(() => {
@@ -42,8 +42,8 @@ function doctor(): { readonly findings: readonly Found[]; readonly status: numbe
 }
 const stateOf = (findings: readonly Found[], check: string): string | undefined => findings.find((finding) => finding.check === check)?.state;
 
-/** Gives addresses on a card, as libvirt has it do; settles when it answers. */
-async function dnsmasq(space: string, card: string, range: string): Promise<ChildProcess> {
+/** Starts dnsmasq on an interface as libvirt does, and waits until it responds. */
+async function dnsmasq(space: string, nic: string, range: string): Promise<ChildProcess> {
   const options = [
     '--keep-in-foreground',
     '--conf-file=/dev/null',
@@ -53,14 +53,14 @@ async function dnsmasq(space: string, card: string, range: string): Promise<Chil
     '--log-facility=-',
     '--bind-dynamic',
   ];
-  const started = spawn('ip', ['netns', 'exec', space, 'dnsmasq', ...options, `--interface=${card}`, `--dhcp-range=${range}`], {
+  const started = spawn('ip', ['netns', 'exec', space, 'dnsmasq', ...options, `--interface=${nic}`, `--dhcp-range=${range}`], {
     stdio: ['ignore', 'ignore', 'pipe'],
   });
   await new Promise((resolve) => started.stderr.on('data', (text) => String(text).includes('DHCP, IP range') && resolve(undefined)));
   return started;
 }
 
-it('hears nobody where nobody is, and says that there is nothing to boot', () => {
+it('finds no other DHCP server, and reports that there is nothing to boot', () => {
   const { findings, status } = doctor();
   expect(stateOf(findings, 'network main')).toBe('ok');
   expect(findings).toContainEqual({ check: 'other DHCP, main', state: 'ok', says: 'none' });
@@ -69,7 +69,7 @@ it('hears nobody where nobody is, and says that there is nothing to boot', () =>
   expect(status).toBe(1);
 });
 
-it('minds a web server on ::, and no dnsmasq on another card', async () => {
+it('reports a web server on ::, but not dnsmasq on another interface', async () => {
   ip('-n', here, 'link', 'add', 'virbr0', 'type', 'bridge');
   ip('-n', here, 'addr', 'add', '192.168.122.1/24', 'dev', 'virbr0');
   ip('-n', here, 'link', 'set', 'virbr0', 'up');
@@ -86,7 +86,7 @@ it('minds a web server on ::, and no dnsmasq on another card', async () => {
   }
 });
 
-it('hears dnsmasq, which would fight with it for every machine', async () => {
+it('detects a competing dnsmasq', async () => {
   const other = await dnsmasq(there, 'eth0', '10.11.0.100,10.11.0.150');
   try {
     const found = doctor().findings.find(({ check }) => check === 'other DHCP, main');
@@ -96,7 +96,7 @@ it('hears dnsmasq, which would fight with it for every machine', async () => {
   }
 });
 
-it('tells a card without a cable from a card without its address', () => {
+it('distinguishes a missing cable from a missing address', () => {
   ip('-n', there, 'link', 'set', 'eth0', 'down');
   try {
     expect(doctor().findings.find(({ check }) => check === 'network main')?.says).toBe('nothing is plugged into eth1, or what is there is off');

@@ -37,7 +37,7 @@ it.each<[string, number, string]>([
   ['boot n9 memtest --json', 2, '{"error":{"code":"nodes.missing",'],
   ['ctl all status --json', 2, '{"error":{"code":'],
   ['explain n9 /etc/hosts --json', 2, '{"error":{"code":"node.unknown",'],
-])('farm %s ends with %i', (line, status, told) => {
+])('farm %s exits with %i', (line, status, told) => {
   const words = line.split(' ').filter((word) => word !== '');
   const ended = farm('-C', directory, ...(words[0] === 'init' ? [...words, directory] : words));
   expect({ status: ended.status, stderr: ended.stderr }).toEqual({ status, stderr: expect.stringContaining(told) });
@@ -48,7 +48,7 @@ it.each<[string, number, string]>([
   }
 });
 
-it('a directory without a farm is told by its code', () => {
+it('a directory without a farm is reported by error code', () => {
   const { status, stdout, stderr } = farm('-C', top, 'status', '--json');
   expect({ status, stdout }).toEqual({ status: 2, stdout: '' });
   expect(JSON.parse(stderr)).toEqual({

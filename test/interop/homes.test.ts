@@ -1,4 +1,4 @@
-// A real farm serve makes the homes of users in a shared path, and farm doctor judges them.
+// Tests home creation by farm serve in a shared path, and the checks of farm doctor.
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -23,7 +23,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } 
 import { loadFarm } from '../../src/farm/config/config.ts';
 import { homeFindings } from '../../src/farm/users/home-findings.ts';
 import { makeImage } from '../support/made-image.ts';
-import { ip, makeSpaces, removeSpaces } from './namespaces.ts';
+import { ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 const command = fileURLToPath(new URL('../../bin/farm', import.meta.url));
 const top = mkdtempSync(join(tmpdir(), 'farm-homes-'));
@@ -36,7 +36,7 @@ beforeAll(() => {
   makeSpaces([space]);
   ip('-n', space, 'link', 'add', 'eth1', 'type', 'veth', 'peer', 'name', 'eth2');
   ip('-n', space, 'addr', 'add', '10.11.0.1/24', 'dev', 'eth1');
-  for (const card of ['eth1', 'eth2']) ip('-n', space, 'link', 'set', card, 'up');
+  for (const nic of ['eth1', 'eth2']) ip('-n', space, 'link', 'set', nic, 'up');
 });
 beforeEach(() => {
   directory = mkdtempSync(join(top, 'farm-'));
@@ -44,7 +44,7 @@ beforeEach(() => {
 });
 afterEach(stop);
 afterAll(() => {
-  removeSpaces([space]);
+  removeNamespaces([space]);
   rmSync(top, { recursive: true });
 });
 
@@ -91,7 +91,7 @@ function owned(path: string): string {
 }
 
 describe('farm serve', () => {
-  it("makes homes when it starts, of the image's skeleton with the overlay's over it", async () => {
+  it('creates homes at startup from the image’s skeleton plus the overlay’s', async () => {
     await build();
     const skeleton = join(directory, 'overlays/root/etc/skel');
     mkdirSync(join(skeleton, 'Desktop'), { recursive: true });
@@ -146,13 +146,13 @@ describe('farm serve', () => {
     expect([readdirSync(outside), owned('bob')]).toEqual([[], '1002:1002 700']);
   });
 
-  it('says once that it lacks the rights, and leaves no half home', async () => {
+  it('logs missing permissions once, and leaves no partial home', async () => {
     await build();
     mkdirSync(home(''), { recursive: true });
     configure('ann: { uid: 1001 }');
     await serve('setpriv', '--bounding-set=-chown', '--inh-caps=-chown');
     await heard('homes.unmade');
-    // The new user waits for an image, which is told at the end of the next look.
+    // The new user needs an image, which is logged at the end of the next pass.
     const text = readFileSync(join(directory, 'farm.yaml'), 'utf8');
     const more = text
       .replace('profiles: {', 'profiles: { other: { image: unbuilt, shared: [/srv] },')

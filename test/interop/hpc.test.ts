@@ -1,4 +1,4 @@
-// /hpc through libnfs' clients: other people's NFSv3 on files whose size nobody knows before they are asked.
+// Tests /hpc, whose file sizes are computed on demand, with the libnfs clients.
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -57,7 +57,7 @@ describe('libnfs on /hpc', () => {
     ).toEqual(cluster.list);
   });
 
-  test('makes nothing and takes nothing away', async () => {
+  test('cannot create or remove files', async () => {
     writeFileSync(join(folder, 'one'), '1\n');
     await expect(execute('nfs-cp', [join(folder, 'one'), url('/admin/new')])).rejects.toThrow();
     expect(events).not.toContain('nfs.fault');

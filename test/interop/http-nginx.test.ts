@@ -1,4 +1,4 @@
-// nginx in front of our HTTP server with the configuration that we generate, in a network namespace: server, a node and a stranger.
+// Tests the generated nginx configuration in network namespaces: server, a node and an unknown machine.
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -99,7 +99,7 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
     rmSync(place, { recursive: true });
   });
 
-  test('a kernel comes from nginx, with a range and a tag, also at //, and farm hears who fetched it', async () => {
+  test('nginx serves a kernel with range and ETag, also at //, and notifies farm', async () => {
     const before = log().length;
     const reply = curl(7, '-D', '-', '-o', join(place, 'got'), `http://10.99.0.1//${version}/kernel`);
     expect(reply).toMatch(/^HTTP\/1.1 200 OK\r\nServer: nginx\r\n/);
@@ -121,12 +121,12 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
     expect(curl(7, '-o', '/dev/null', '-w', '%{http_code}', 'http://10.99.0.1/farm-hears')).toBe('404');
   });
 
-  test('what is passed on carries the address of the node', () => {
+  test('proxied requests carry the node’s address', () => {
     expect(JSON.parse(curl(7, 'http://10.99.0.1//boot//n7.ipxe'))).toEqual({ client: '10.99.0.7', path: '/boot/n7.ipxe' });
     expect(JSON.parse(curl(66, '-d', 'report', 'http://10.99.0.1/agent/report'))).toMatchObject({ client: '10.99.0.66', body: 'report' });
   });
 
-  test('a stranger cannot pass for a node, whatever it says', () => {
+  test('an unknown machine cannot impersonate a node', () => {
     const lies = [
       'X-Forwarded-For: 10.99.0.7',
       'X-Real-IP: 10.99.0.7',
@@ -137,7 +137,7 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
     ];
     const headers = lies.flatMap((lie) => ['-H', lie]);
     expect(JSON.parse(curl(66, ...headers, 'http://10.99.0.1/x'))).toMatchObject({ client: '10.99.0.66' });
-    // A program on the server without the secret is nobody's node.
+    // A local program without the secret is not treated as a node.
     const local = execFileSync('ip', ['netns', 'exec', serverSide, 'curl', '-sS', '-H', 'X-Forwarded-For: 10.99.0.7', 'http://127.0.0.1:8080/x'], {
       encoding: 'utf8',
     });
@@ -157,7 +157,7 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
     expect(readFileSync(join(place, 'uploads/10.99.0.7/dump')).length).toBe(5_000_000);
   });
 
-  test('kernels go on coming when farm is down', async () => {
+  test('kernels are still served while farm is down', async () => {
     const [farm] = children;
     farm?.kill('SIGKILL');
     if (farm !== undefined) await once(farm, 'exit');

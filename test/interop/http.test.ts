@@ -1,4 +1,4 @@
-// Other people's HTTP clients against our server, on loopback and over a unix socket: curl and busybox wget.
+// Tests the HTTP server with curl and busybox wget, on loopback and a unix socket.
 import { execFile, spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -49,15 +49,15 @@ afterAll(async () => {
   rmSync(place, { recursive: true });
 });
 
-/** Skips with a reason where a program is missing, and fails there if this is CI, where nothing may be missing. */
-function tryWith(program: string, name: string, body: () => Promise<void>): void {
+/** Skips the test if the program is missing, or fails it in CI. */
+function testRequiring(program: string, name: string, body: () => Promise<void>): void {
   const isMissing = spawnSync('sh', ['-c', `command -v ${program}`]).status !== 0;
   if (isMissing && process.env['CI'] !== undefined) throw new Error(`${name}: needs ${program}`);
   test.skipIf(isMissing)(isMissing ? `${name} (needs ${program})` : name, body);
 }
 
 /** What it prints; throws if it fails. */
-function runs(program: string, ...args: string[]): Promise<string> {
+function runClient(program: string, ...args: string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     execFile(program, args, { timeout: 30_000 }, (error, stdout, stderr) => {
       if (error === null) resolve(stdout);
@@ -66,58 +66,58 @@ function runs(program: string, ...args: string[]): Promise<string> {
   });
 }
 
-const curl = (...args: string[]) => runs('curl', '-sS', ...args);
+const curl = (...args: string[]) => runClient('curl', '-sS', ...args);
 const digest = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex');
 const kernel = () => readFileSync(join(root, 'vmlinuz'));
 
-tryWith('curl', 'curl gets a kernel', async () => {
+testRequiring('curl', 'curl gets a kernel', async () => {
   await curl('-f', '-o', into, `${base}/vmlinuz`);
   expect(digest(readFileSync(into))).toBe(digest(kernel()));
 });
 
-tryWith('curl', 'curl gets an empty file', async () => {
+testRequiring('curl', 'curl gets an empty file', async () => {
   expect(await curl('-w', '%{http_code} %{size_download}', `${base}/empty`)).toBe('200 0');
 });
 
-tryWith('curl', 'curl gets what lies between two bytes, and the last ones', async () => {
+testRequiring('curl', 'curl gets what lies between two bytes, and the last ones', async () => {
   await curl('-f', '-r', '1000-1999999', '-o', into, `${base}/vmlinuz`);
   expect(readFileSync(into).equals(kernel().subarray(1000, 2_000_000))).toBe(true);
   await curl('-f', '-r', '-77', '-o', into, `${base}/vmlinuz`);
   expect(readFileSync(into).equals(kernel().subarray(-77))).toBe(true);
 });
 
-tryWith('curl', 'curl goes on with half a download', async () => {
+testRequiring('curl', 'curl goes on with half a download', async () => {
   writeFileSync(into, kernel().subarray(0, 12_345_678));
   await curl('-f', '-C', '-', '-o', into, `${base}/vmlinuz`);
   expect(digest(readFileSync(into))).toBe(digest(kernel()));
 });
 
-tryWith('curl', 'curl does not get again what it has', async () => {
+testRequiring('curl', 'curl does not get again what it has', async () => {
   const tag = join(place, 'tag');
   await curl('-f', '--etag-save', tag, '-o', into, `${base}/vmlinuz`);
   expect(await curl('-f', '--etag-compare', tag, '-w', '%{http_code} %{size_download}', `${base}/vmlinuz`)).toBe('304 0');
   expect(await curl('-f', '-o', into, '-z', join(root, 'vmlinuz'), '-w', '%{http_code}', `${base}/vmlinuz`)).toBe('304');
 });
 
-tryWith('curl', 'curl asks for the head, and keeps the connection', async () => {
+testRequiring('curl', 'curl asks for the head, and keeps the connection', async () => {
   const text = await curl('-I', `${base}/vmlinuz`, '--next', '-sS', '-o', into, '-w', '%{num_connects}', `${base}/vmlinuz`);
   expect(text).toContain(`Content-Length: ${statSync(join(root, 'vmlinuz')).size}\r\n`);
   expect(text).toMatch(/\r\n\r\n0$/);
 });
 
-tryWith('curl', 'curl finds names with blanks, percent signs and doubled slashes, without a redirect', async () => {
+testRequiring('curl', 'curl finds names with blanks, percent signs and doubled slashes, without a redirect', async () => {
   for (const path of ['/a%20b/100%25%20gr%C3%B6%C3%9Fe', '//a%20b///100%25%20größe', '/x/..//a%20b/100%%20gr%c3%b6%c3%9fe']) {
     expect(await curl('--path-as-is', '-w', '%{http_code}', `${base}${path}`)).toBe('found\n200');
   }
 });
 
-tryWith('curl', 'curl cannot leave the directory', async () => {
+testRequiring('curl', 'curl cannot leave the directory', async () => {
   for (const path of ['/../../etc/passwd', '/%2e%2e/%2e%2e/etc/passwd', '/..%2f..%2fetc/passwd', '/a b/../../../etc/passwd'.replace(' ', '%20')]) {
     expect(await curl('--path-as-is', '-o', into, '-w', '%{http_code}', `${base}${path}`)).toBe('400');
   }
 });
 
-tryWith('curl', 'curl posts, with and without waiting to be told to continue', async () => {
+testRequiring('curl', 'curl posts, with and without waiting to be told to continue', async () => {
   writeFileSync(join(place, 'report'), Buffer.alloc(1_048_576));
   expect(await curl('--data-binary', `@${join(place, 'report')}`, `${base}/report`)).toBe('{"path":"/report","length":1048576}\n');
   expect(await curl('-H', 'Expect:', '-H', 'Transfer-Encoding: chunked', '-d', 'abc', `${base}/report`)).toBe('{"path":"/report","length":3}\n');
@@ -125,22 +125,22 @@ tryWith('curl', 'curl posts, with and without waiting to be told to continue', a
   expect(await curl('-o', into, '-w', '%{http_code}', '--data-binary', `@${join(place, 'report')}`, `${base}/report`)).toBe('413');
 });
 
-tryWith('curl', 'curl of HTTP/1.0 gets a kernel', async () => {
+testRequiring('curl', 'curl of HTTP/1.0 gets a kernel', async () => {
   await curl('-f', '-0', '-o', into, `${base}/vmlinuz`);
   expect(digest(readFileSync(into))).toBe(digest(kernel()));
 });
 
-tryWith('curl', 'curl asks over the control socket', async () => {
+testRequiring('curl', 'curl asks over the control socket', async () => {
   expect(await curl('--unix-socket', control, '-d', 'x', 'http://farm/status')).toBe('{"path":"/status","length":1}\n');
 });
 
-tryWith('curl', 'curl that stops in the middle is no failure', async () => {
+testRequiring('curl', 'curl that stops in the middle is no failure', async () => {
   await expect(curl('--limit-rate', '100k', '--max-time', '1', '-o', into, `${base}/vmlinuz`)).rejects.toThrow('timed out');
   if (events.length === 0) await new Promise<void>((resolve) => waiting.push(resolve));
   expect(events).toMatchObject([{ event: 'http.done', fields: { status: 200, aborted: true } }]);
 });
 
-tryWith('curl', 'twenty clients at once get a kernel', async () => {
+testRequiring('curl', 'twenty clients at once get a kernel', async () => {
   const all = await Promise.all(
     Array.from({ length: 20 }, async (_, index) => {
       await curl('-f', '-o', `${into}${index}`, `${base}/vmlinuz`);
@@ -150,10 +150,10 @@ tryWith('curl', 'twenty clients at once get a kernel', async () => {
   expect(new Set(all)).toEqual(new Set([digest(kernel())]));
 });
 
-tryWith('busybox', 'busybox wget gets a kernel, and goes on with half of one', async () => {
-  await runs('busybox', 'wget', '-q', '-O', into, `${base}//vmlinuz`);
+testRequiring('busybox', 'busybox wget gets a kernel, and goes on with half of one', async () => {
+  await runClient('busybox', 'wget', '-q', '-O', into, `${base}//vmlinuz`);
   expect(digest(readFileSync(into))).toBe(digest(kernel()));
   writeFileSync(into, kernel().subarray(0, 5_000_000));
-  await runs('busybox', 'wget', '-q', '-c', '-O', into, `${base}/vmlinuz`);
+  await runClient('busybox', 'wget', '-q', '-c', '-O', into, `${base}/vmlinuz`);
   expect(digest(readFileSync(into))).toBe(digest(kernel()));
 });

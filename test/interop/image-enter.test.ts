@@ -1,4 +1,4 @@
-// farm image shell and exec with the real mounts, and what a full disk, a read-only one, a wrong owner and a kill do to images: nothing.
+// Tests farm image shell and exec with real mounts. Images must survive full or read-only disks, wrong owners and kills.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, chownSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
@@ -79,7 +79,7 @@ beforeEach(() => {
 });
 
 describe('a command in an image', () => {
-  it('makes a new version of what it changes, with all that it left alone as it was', () => {
+  it('creates a new version with only its changes', () => {
     const { status, stdout, stderr } = run([
       'image',
       'exec',
@@ -128,7 +128,7 @@ describe('a command in an image', () => {
     expectWhole();
   });
 
-  it('passes its status on, and keeps nothing if it failed or was not to', () => {
+  it('passes on its exit status, and saves nothing on failure or discard', () => {
     const failed = run(['image', 'exec', 'tiny', '--', 'sh', '-c', 'echo x >/etc/x; exit 7']);
     expect(failed).toEqual({ status: 7, stdout: '', stderr: 'image tiny: it ended with 7, so nothing is kept of what it changed\n' });
     expect(run(['image', 'exec', 'tiny', '--', 'no-such-program'])).toMatchObject({ status: 127 });
@@ -160,13 +160,13 @@ describe('a command in an image', () => {
     expect(paths(current())).toContain('etc/shell');
   });
 
-  it('is asked of root', () => {
+  it('requires root', () => {
     const { status, stderr } = run(['image', 'exec', 'tiny', '--', 'true'], { as: nobody });
     expect({ status, stderr }).toEqual({ status: 2, stderr: 'farm: only root can mount an image and run commands in it\n  run it with sudo\n' });
   });
 });
 
-describe('while somebody is in an image', () => {
+describe('while a command runs in an image', () => {
   async function sleeper() {
     const child = spawn(process.execPath, [command, '-C', farm, 'image', 'exec', 'tiny', '--', 'sh', '-c', 'echo x >/etc/x; echo in; sleep 1000'], {
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -179,7 +179,7 @@ describe('while somebody is in an image', () => {
     return { child, ended: once(child, 'exit'), stderr: () => stderr };
   }
 
-  it('nobody else changes it', async () => {
+  it('other changes are refused', async () => {
     const { child, ended } = await sleeper();
     expect(run(['image', 'exec', 'tiny', '--', 'true']).stderr).toContain(`process ${child.pid} is building or changing this image`);
     child.kill('SIGTERM');
@@ -227,7 +227,7 @@ describe('a build', () => {
   });
 });
 
-describe('what is in the way of a new version leaves the old ones as they are:', () => {
+describe('a failure to create a version leaves the old ones intact:', () => {
   const changes: readonly (readonly [string, () => readonly string[]])[] = [
     ['import', () => ['image', 'import', 'tiny', join(top, 'root')]],
     ['exec', () => ['image', 'exec', 'tiny', '--', 'touch', '/etc/new']],
@@ -248,7 +248,7 @@ describe('what is in the way of a new version leaves the old ones as they are:',
     expectWhole();
   });
 
-  it.each(changes.filter(([name]) => name !== 'exec'))('an owner that is another, when %s', (_name, args) => {
+  it.each(changes.filter(([name]) => name !== 'exec'))('a different owner, when %s', (_name, args) => {
     const { status, stderr } = run(args(), { as: nobody });
     expect({ status, stderr }).toEqual({
       status: 2,
@@ -281,7 +281,7 @@ describe('what is in the way of a new version leaves the old ones as they are:',
     expectWhole();
   });
 
-  it('a full disk, when apt-get waits for ever, as it does now and then', () => {
+  it('a full disk, when apt-get hangs', () => {
     const programs = join(top, 'programs');
     mkdirSync(programs);
     writeFileSync(join(programs, 'mmdebstrap'), '#!/bin/sh\n[ "$1" = --version ] || exec sleep 1000\n', { mode: 0o755 });
@@ -292,7 +292,7 @@ describe('what is in the way of a new version leaves the old ones as they are:',
     expectWhole();
   });
 
-  it('a full disk, when a command writes: that is told by the command', () => {
+  it('a full disk, when a command writes and reports the error itself', () => {
     fill(1_000_000);
     const { status, stderr } = run(['image', 'exec', 'tiny', '--', 'dd', 'if=/dev/zero', 'of=/home/large', 'bs=1M', 'count=4']);
     rmSync(join(farm, 'filling'));
@@ -301,8 +301,8 @@ describe('what is in the way of a new version leaves the old ones as they are:',
     expect(current()).toBe(first);
   });
 
-  it('a file of another user below an image of one own: it is told whose', () => {
-    // A farm of nobody's in which root has once changed an image.
+  it('another user’s file in the image, whose owner is reported', () => {
+    // A farm owned by `nobody` in which root has changed an image.
     const own = [images, join(images, 'tiny'), join(farm, 'state')];
     for (const path of own) chownSync(path, nobody, nobody);
     const { status, stderr } = run(

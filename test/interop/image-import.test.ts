@@ -93,7 +93,7 @@ describe('a root directory', () => {
   });
 });
 
-describe('what is no root leaves nothing', () => {
+describe('an invalid root leaves nothing behind', () => {
   it.each<[string, () => void, string, string, string | undefined]>([
     ['a root without kernels', () => rmSync(join(top, 'root/boot'), { recursive: true }), 'root', 'image.kernel', undefined],
     ['a kernel that it has not', () => {}, 'root', 'image.kernel', '6.1.0-8'],

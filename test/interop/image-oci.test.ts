@@ -30,7 +30,7 @@ import { parseMtree } from '../../src/image/formats/mtree.ts';
 import { readTar } from '../../src/image/formats/tar-reader.ts';
 import { importImage } from '../../src/image/making/import.ts';
 import type { Platform } from '../../src/image/oci/documents.ts';
-import { sourceOf } from '../../src/image/oci/import-source.ts';
+import { resolveImportSource } from '../../src/image/oci/import-source.ts';
 import { rootSource } from '../../src/image/root/root-source.ts';
 import { verifyVersion } from '../../src/image/verify.ts';
 import { makeBootableRoot } from '../support/bootable-root.ts';
@@ -153,9 +153,9 @@ const about: { readonly platform: Platform; readonly tag: string | undefined; re
   maxBytes: 1e9,
 };
 
-/** What a node has that boots it from memory: the whole way to the packed root, unpacked by somebody else again. */
+/** Returns the tree a RAM-booted node would see: the packed root, unpacked by an independent tool. */
 async function treeOf(text: string, more: Partial<typeof about> = {}): Promise<readonly string[]> {
-  const { directory, version, manifest } = await imported('own', await sourceOf(text, false, { ...about, ...more }, signal), 'donor');
+  const { directory, version, manifest } = await imported('own', await resolveImportSource(text, false, { ...about, ...more }, signal), 'donor');
   expect(manifest.kernel.release).toBe('6.1.0-10');
   expect(verifyVersion(directory, version, manifest, () => {})).toEqual([]);
   const out = at('squash');
@@ -164,7 +164,7 @@ async function treeOf(text: string, more: Partial<typeof about> = {}): Promise<r
   return withoutMountPoints(await listed(out));
 }
 
-/** Those that the import makes where a container has none. */
+/** Omits the mount points that the import adds. */
 const withoutMountPoints = (lines: readonly string[]): readonly string[] =>
   lines.filter((line) => !/^\.\/((dev|proc|run|sys|tmp)|usr\/lib\/modules)\/ /.test(line));
 
@@ -226,17 +226,17 @@ describe('a container image', () => {
     skopeo('copy', '--dest-tls-verify=false', `oci:${at('layout')}:v3`, `docker://${host}/lab/render:v3`);
     expect(await treeOf(`http://${host}/lab/render:v3`)).toEqual(wanted);
     const digest = skopeo('inspect', '--tls-verify=false', '--format', '{{.Digest}}', `docker://${host}/lab/render:v3`).trim();
-    const { manifest } = await imported('own', await sourceOf(`${host}/lab/render@${digest}`, true, about, signal), 'donor');
+    const { manifest } = await imported('own', await resolveImportSource(`${host}/lab/render@${digest}`, true, about, signal), 'donor');
     expect(manifest.origin).toBe(`${host}/lab/render@${digest}`);
-    await expect(imported('own', await sourceOf(`${host}/lab/render:v4`, true, about, signal), 'donor')).rejects.toMatchObject({ code: 'registry.unknown' });
-    await expect(imported('own', await sourceOf(`${host}/lab/render:v3`, false, about, signal), 'donor')).rejects.toMatchObject({
+    await expect(imported('own', await resolveImportSource(`${host}/lab/render:v4`, true, about, signal), 'donor')).rejects.toMatchObject({ code: 'registry.unknown' });
+    await expect(imported('own', await resolveImportSource(`${host}/lab/render:v3`, false, about, signal), 'donor')).rejects.toMatchObject({
       code: 'registry.unreachable',
     });
     const arm = { ...about, platform: { os: 'linux', architecture: 'arm64' } };
-    await expect(imported('own', await sourceOf(`http://${host}/lab/render:v3`, false, arm, signal), 'donor')).rejects.toMatchObject({
+    await expect(imported('own', await resolveImportSource(`http://${host}/lab/render:v3`, false, arm, signal), 'donor')).rejects.toMatchObject({
       code: 'image.platform',
     });
-    await expect(imported('own', await sourceOf(`http://${host}/lab/render:v3`, false, about, signal), undefined)).rejects.toMatchObject({
+    await expect(imported('own', await resolveImportSource(`http://${host}/lab/render:v3`, false, about, signal), undefined)).rejects.toMatchObject({
       code: 'image.kernel',
     });
     expect(readdirSync(join(images, 'own')).filter((name) => name.startsWith('.build'))).toEqual([]);

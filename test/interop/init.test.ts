@@ -47,14 +47,14 @@ async function init(change: string, options: string, ...answers: readonly string
 const untouched = 'files: ; addresses: eth0 192.168.1.2/24';
 const third = 'card eth2 02:00:00:00:00:02';
 
-it('asks which of several cards leads to the PCs, and gives that one its address', async () => {
+it('asks which interface leads to the PCs, and assigns its address', async () => {
   const { screen, after } = await init(third, '', 'eth2\r', 'y\r', 'n\r');
   expect(screen).toContain('  eth1: 02:00:00:00:00:01, switched off\n  eth2: 02:00:00:00:00:02, switched off\n');
   expect(screen).toContain('  farm unit --install\n');
   expect(after).toBe('status 0; farms: room; files: farm-eth2; addresses: eth0 192.168.1.2/24 eth2 10.11.0.1/24');
 });
 
-it('keeps clear of the network of another card', async () => {
+it('avoids the network of another interface', async () => {
   const { after } = await init('ip address add 10.0.0.2/8 dev eth0', '', 'y\r', 'n\r');
   expect(after).toContain('eth1 172.22.11.1/24');
 });

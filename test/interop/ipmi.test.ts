@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
-import { inside, ip, makeSpaces, removeSpaces } from './namespaces.ts';
+import { inside, ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 const command = fileURLToPath(new URL('../../bin/farm', import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), 'farm-ipmi-'));
@@ -47,7 +47,7 @@ beforeAll(async () => {
 });
 beforeEach(() => write('power', '0'));
 afterAll(() => {
-  removeSpaces([space]);
+  removeNamespaces([space]);
   rmSync(directory, { recursive: true });
 });
 
@@ -67,7 +67,7 @@ it.each([{}, { privilege: 'operator' }])('a machine is switched on and off with 
   expect(isOn()).toBe(false);
 });
 
-it('a plain user sees the state, and is told which privilege switches', async () => {
+it('a plain user sees the state, and is told which privilege power control needs', async () => {
   useController({ privilege: 'user' });
   expect(await power('status')).toBe('n1  ipmi  off\n\nstatus 0\n');
   expect(await power('on')).toMatch(/does not let user ann do that as user\n.*operator.*\n\nstatus 1/);
@@ -78,8 +78,8 @@ it.each([
   [{ password_file: 'wrong' }, 'refuses the password of user ann'],
   [{ user: 'bob' }, 'has no user bob'],
   [{ cipher: 17 }, 'refuses the cipher suite'],
-])('%j is named as the cause of a refusal', async (more, complaint) => {
+])('%j is named as the cause of a refusal', async (more, errorText) => {
   useController(more);
-  expect(await power('on')).toContain(complaint);
+  expect(await power('on')).toContain(errorText);
   expect(isOn()).toBe(false);
 });

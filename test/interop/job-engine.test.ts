@@ -1,4 +1,4 @@
-// Jobs of the real engine on this machine, which needs no criu for it: namespaces, a cgroup, pipes, a terminal. What moves them: test/machines/nodes/engine.ts.
+// Tests the real job engine without CRIU: namespaces, cgroup, pipes and terminal. For migration see test/machines/nodes/engine.ts.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,9 +10,9 @@ import { Cgroup } from '../../src/agent/jobs/criu/cgroup.ts';
 import { type JobEngineService, startJobEngine } from '../../src/agent/jobs/criu/engine.ts';
 import { parseProcessStat } from '../../src/agent/jobs/criu/processes.ts';
 import type { RunningJob } from '../../src/agent/jobs/job/types.ts';
-import { equal, hurried, setPrecedence } from '../../src/agent/machine/precedence.ts';
+import { normalNice, boostedNice, setSessionNice } from '../../src/agent/machine/cpu-priority.ts';
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
-import { plainSpec } from '../support/job-scenes.ts';
+import { plainSpec } from '../support/job-fixtures.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-jobs-'));
 const cgroups = join(/^\S+ (\S+) cgroup2 /m.exec(readFileSync('/proc/mounts', 'utf8'))?.[1] ?? '/sys/fs/cgroup', `farm-jobs-test-${process.pid}`);
@@ -35,7 +35,7 @@ function isRemoved(path: string): boolean {
     rmdirSync(path);
     return true;
   } catch {
-    return false; // a process in it is still on its way out
+    return false; // a process in it is still exiting
   }
 }
 
@@ -70,7 +70,7 @@ test.each(['merged', 'separate'] as const)('a job whose output nobody reads any 
   expect(await job.ended).toMatchObject({ status: 141 });
 });
 
-test('a signal is for the group of the program, not for what has one of its own', async () => {
+test('a signal goes only to the program’s process group', async () => {
   const script = 'trap "echo told; exit 9" USR1; setsid sh -c "trap \'echo disturbed\' USR1; echo up; sleep 2; echo rested" & while :; do sleep 0.1; done';
   const { job, shows, said } = await start({ args: ['sh', '-c', script] });
   await shows('up\n');
@@ -81,7 +81,7 @@ test('a signal is for the group of the program, not for what has one of its own'
   expect(said()).not.toContain('disturbed');
 });
 
-/** Of all its threads, by process: what proc_pid_stat(5) says. */
+/** Returns the proc_pid_stat(5) states of all threads, by process. */
 function statesIn(job: RunningJob): readonly string[] {
   const threads = readFileSync(join(cgroups, job.spec.id, 'cgroup.threads'), 'utf8')
     .trim()
@@ -89,7 +89,7 @@ function statesIn(job: RunningJob): readonly string[] {
   return threads.map((thread) => parseProcessStat(readFileSync(`/proc/${thread}/stat`, 'utf8')).state);
 }
 
-test('a shell that stands is not in vfork, where criu could not stop it', async () => {
+test('a frozen shell is not in vfork, where criu could not stop it', async () => {
   const { job, shows } = await start({ args: ['sh', '-c', 'echo up; while :; do /bin/true; done'] });
   await shows('up\n');
   const cgroup = new Cgroup(join(cgroups, job.spec.id));
@@ -114,28 +114,28 @@ test('processes that work are not taken for ones that hang', async () => {
 
 /** sched(7). A kernel without autogroups has no sessions to prefer; that of CI has them. */
 const isSkipped = !existsSync('/proc/self/autogroup') && process.env['CI'] === undefined;
-test.skipIf(isSkipped)('all sessions of a job can be put before the others (needs autogroups), and who does that stays where it is', async () => {
+test.skipIf(isSkipped)('all sessions of a job can be prioritised (needs autogroups) without affecting the caller', async () => {
   const { job } = await start({ args: ['sh', '-c', 'setsid sleep 1000 & sleep 1000'] });
   const cgroup = new Cgroup(join(cgroups, job.spec.id));
   const session = (pid: number | 'self'): string => readFileSync(`/proc/${pid}/autogroup`, 'utf8').trim();
   const sessions = async (): Promise<ReadonlySet<string>> => new Set(cgroup.pids().map(session));
   await vi.waitUntil(async () => (await sessions()).size === 2, { timeout: 10_000 });
-  for (const nice of [hurried, equal]) {
-    cgroup.precede(nice);
+  for (const nice of [boostedNice, normalNice]) {
+    cgroup.setPriority(nice);
     expect([...(await sessions())].map((text) => text.split(' ').slice(1).join(' '))).toEqual([`nice ${nice}`, `nice ${nice}`]);
   }
-  cgroup.precede(hurried);
+  cgroup.setPriority(boostedNice);
   await cgroup.freeze();
   await cgroup.thaw();
-  expect([...(await sessions())].filter((text) => !text.endsWith(`nice ${equal}`))).toEqual([]);
+  expect([...(await sessions())].filter((text) => !text.endsWith(`nice ${normalNice}`))).toEqual([]);
   const own = session('self');
-  setPrecedence([process.pid], 5);
+  setSessionNice([process.pid], 5);
   expect(session('self')).toBe(own);
   await job.signal('SIGKILL');
   await job.ended;
 });
 
-test('Ctrl-Z in a terminal stops the program, which goes on when it is told to', async () => {
+test('Ctrl-Z in a terminal stops the program, which can be resumed', async () => {
   const { job, shows } = await start({ args: ['cat'], streams: 'terminal' });
   job.input.write('one\n');
   await shows('one\r\none');

@@ -5,31 +5,31 @@ import { chmodSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, sym
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type Asked, wholeFile } from '../../src/agent/jobs/locks/holders.ts';
-import { KeptLocks } from '../../src/agent/jobs/locks/kept-locks.ts';
-import { hasNetwork, openSockets, ownAddress, rootAddressIn } from '../../src/agent/jobs/locks/private-network.ts';
+import { type NodeLockRequest, wholeFile } from '../../src/agent/jobs/locks/holders.ts';
+import { HomeLocks } from '../../src/agent/jobs/locks/home-locks.ts';
+import { hasNetwork, openSockets, randomRootAddress, rootAddressIn } from '../../src/agent/jobs/locks/private-network.ts';
 import { serveLocks } from '../../src/agent/jobs/locks/service.ts';
 import { run } from '../../src/base/processes.ts';
-import { FileHandles, fileNumberIn } from '../../src/nfs/handles.ts';
+import { FileHandles, handleFileId } from '../../src/nfs/handles.ts';
 
 const handle = new FileHandles(Buffer.from('key')).encode({ owner: 1, generation: 1, object: 7 });
-const [root, heir] = ['127.128.0.1', '127.200.0.7'];
+const [root, successor] = ['127.128.0.1', '127.200.0.7'];
 let directory: string;
 let file: string;
 let identity: string;
-let locks: KeptLocks;
+let locks: HomeLocks;
 let events: string[];
 
-const start = (): KeptLocks =>
-  new KeptLocks({
+const start = (): HomeLocks =>
+  new HomeLocks({
     ...{ directory, cgroup: directory, log: (_level, event) => events.push(event) },
     locate: async () => ({ path: Buffer.from(file).toString('latin1'), identity, hasOneKindOfLock: false }),
   });
-const asked = (changes: Partial<Asked>): Asked => ({
+const asked = (changes: Partial<NodeLockRequest>): NodeLockRequest => ({
   ...{ node: 2, boot: 'first', root, svid: 0, handle: handle.toString('hex'), act: 'lock', exclusive: true },
   ...{ ...wholeFile, ...changes },
 });
-const act = async (changes: Partial<Asked> = {}) => (await locks.act(asked(changes))).outcome;
+const act = async (changes: Partial<NodeLockRequest> = {}) => (await locks.act(asked(changes))).outcome;
 
 /** Lines of Perl by which another program locks the file, without waiting. */
 const flocks = (how: 1 | 2 = 2) => `flock L, ${how} | 4`;
@@ -90,30 +90,30 @@ test('a test names the lock that is in the way, of a program at home or of a job
   await program.end();
 });
 
-test('the heir of a job gets its lock, nobody else does, and the lock stays whichever copy ends', async () => {
+test('only a job’s successor gets its lock, which survives the exit of either copy', async () => {
   for (const [ending, staying] of [
-    [{}, { node: 3, root: heir }],
-    [{ node: 3, root: heir }, {}],
+    [{}, { node: 3, root: successor }],
+    [{ node: 3, root: successor }, {}],
   ]) {
     await act();
-    expect(await act({ node: 3, root: heir })).toBe('denied');
-    await locks.pass(2, { heir, kept: [{ root, file: fileNumberIn(handle), start: 0n }], own: [] });
-    expect([await act({ node: 3 }), await act({ node: 3, root: heir })]).toEqual(['denied', 'granted']);
+    expect(await act({ node: 3, root: successor })).toBe('denied');
+    await locks.pass(2, { heir: successor, kept: [{ root, file: handleFileId(handle), start: 0n }], own: [] });
+    expect([await act({ node: 3 }), await act({ node: 3, root: successor })]).toEqual(['denied', 'granted']);
     await act({ ...ending, act: 'unlock' });
     expect([isFree(flocks(1)), isFree(ranges(0))]).toEqual([false, false]);
     await act({ ...staying, act: 'unlock' });
   }
 });
 
-test('the heir of a job at home gets its flock, but none that the job does not have', async () => {
+test('the successor of a job at home gets only the flock that the job holds', async () => {
   const [job, idle] = [await holder(flocks()), await holder('1')];
-  await locks.pass(1, { heir, kept: [], own: [{ pid: idle.pid, fd: 3 }] });
-  expect(await act({ root: heir })).toBe('denied');
-  await locks.pass(1, { heir, kept: [], own: [{ pid: job.pid, fd: 3 }] });
-  expect([await act(), await act({ root: heir })]).toEqual(['denied', 'granted']);
+  await locks.pass(1, { heir: successor, kept: [], own: [{ pid: idle.pid, fd: 3 }] });
+  expect(await act({ root: successor })).toBe('denied');
+  await locks.pass(1, { heir: successor, kept: [], own: [{ pid: job.pid, fd: 3 }] });
+  expect([await act(), await act({ root: successor })]).toEqual(['denied', 'granted']);
   await Promise.all([job.end(), idle.end()]);
   expect(isFree(flocks(1))).toBe(false);
-  expect([await act({ root: heir, exclusive: false }), isFree(flocks(1)), isFree(flocks())]).toEqual(['granted', true, false]);
+  expect([await act({ root: successor, exclusive: false }), isFree(flocks(1)), isFree(flocks())]).toEqual(['granted', true, false]);
 });
 
 test('a script that is locked can still be run', async () => {
@@ -136,7 +136,7 @@ test('a link or another file in the place of the file is not opened', async () =
   expect(await act()).toBe('stale');
 });
 
-test('the next agent has all locks, and frees those that the last one has not written down', async () => {
+test('the next agent inherits all locks and frees unrecorded ones', async () => {
   const list = join(directory, 'locks.json');
   await act({ act: 'test' });
   const empty = readFileSync(list);
@@ -157,7 +157,7 @@ test('the loss of the keeper is logged, and locks can be taken again', async () 
   expect(events).toEqual(['locks.lost']);
 });
 
-test('locks are freed when their node has booted anew or is given up, and not while it is only silent', async () => {
+test('locks are freed when their node reboots or is declared lost, not while it is merely silent', async () => {
   const timers: (() => void)[] = [];
   const call = async (node: number) => (node >= 4 ? Promise.reject(new Error('the link is down')) : { boot: node === 2 ? 'first' : 'second' });
   const link = { self: 1, call, answer: () => {}, serve: () => {}, open: () => Promise.reject(new Error('no streams')) };
@@ -171,7 +171,7 @@ test('the network of the roots leads each address to the agent, as the address o
   const network = join(directory, 'network');
   for (const wasMade of [false, true]) {
     expect(hasNetwork(network)).toBe(wasMade);
-    const [address, callers] = [ownAddress(), new Set<string | undefined>()];
+    const [address, callers] = [randomRootAddress(), new Set<string | undefined>()];
     const { listener, datagrams } = await openSockets(network, (socket) => callers.add(socket.remoteAddress) && socket.destroy());
     execFileSync('nsenter', [`--net=${network}`, 'bash', '-c', `: > /dev/tcp/${address}/111`]);
     await expect.poll(() => [...callers]).toEqual([address]);

@@ -75,7 +75,7 @@ describe('probing', () => {
     ]);
   });
 
-  it('finds a host behind a router, and says so where there is no way to ask', () => {
+  it('finds a host behind a router, and reports when it cannot probe', () => {
     expect(probing([], 's0', 'lab2:10.12.0.9', 'lab2:10.12.0.77', 'lab2:10.99.0.1').slice(0, 3)).toEqual([
       { probe: '10.12.0.9', can: true, kind: 'answered' },
       { probe: '10.12.0.77', can: true, kind: 'silent' },
@@ -97,7 +97,7 @@ describe('probing', () => {
   });
 });
 
-it('acknowledges nothing while the disk is full, and all that it holds once there is room', async () => {
+it('acknowledges nothing while the disk is full, and all leases once space is free', async () => {
   const disk = join(folder, 'disk');
   mkdirSync(disk);
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=128k', 'tmpfs', disk]);

@@ -18,7 +18,7 @@ it('every command has a page that groff understands', () => {
   expect({ stderr, status }).toEqual({ stderr: '', status: 0 });
 });
 
-it('man shows a page as people read it', () => {
+it('man renders a page', () => {
   const env = { PATH: process.env['PATH'], LC_ALL: 'C.UTF-8', MANWIDTH: '100', TERM: 'dumb' };
   const printed = execFileSync('man', ['-P', 'cat', '-l', join(directory, 'farm-power.1')], { encoding: 'utf8', env });
   // biome-ignore lint/suspicious/noControlCharactersInRegex: bold is a letter, a backspace and the letter again

@@ -6,12 +6,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { isForegroundStopped, treeStats } from '../../src/agent/jobs/criu/processes.ts';
 import { Deputies } from '../../src/agent/jobs/home/deputies.ts';
 import { openHome } from '../../src/agent/jobs/home/home.ts';
-import { lostFinder } from '../../src/agent/jobs/home/lost.ts';
+import { createLostJobDetector } from '../../src/agent/jobs/home/lost-jobs.ts';
 import { Hosting } from '../../src/agent/jobs/job/hosting.ts';
-import { attacher } from '../../src/agent/jobs/streams/streams.ts';
+import { createStreamAttacher } from '../../src/agent/jobs/streams/streams.ts';
 import { type Ipv4, ipv4 } from '../../src/base/addresses.ts';
 import type { Log } from '../../src/base/log.ts';
-import { answer } from '../../src/cluster/link/link.ts';
+import { serveCall } from '../../src/cluster/link/link.ts';
 import { startLink } from '../../src/cluster/link/tls-link.ts';
 import { holdsCall } from '../../src/cluster/messages/jobs.ts';
 import { fakeNode } from '../support/fake-node.ts';
@@ -37,9 +37,9 @@ const node = fakeNode(self, {
   member: (other) => ({ state: dead.has(other) ? 'dead' : 'alive', incarnation: 1, since: Number.NEGATIVE_INFINITY }),
 });
 const notHere = () => Promise.reject(new Error('plain processes do not move'));
-const attach = attacher({ link, log, isStopped: async (job) => isForegroundStopped(treeStats(job.pid)) });
+const attach = createStreamAttacher({ link, log, isStopped: async (job) => isForegroundStopped(treeStats(job.pid)) });
 const hosting = new Hosting(node, { ...plainEngine, receive: notHere, restart: notHere }, attach, () => false);
-answer(link, holdsCall, (_from, { job }) => ({ holds: hosting.holds(job) }));
+serveCall(link, holdsCall, (_from, { job }) => ({ holds: hosting.holds(job) }));
 const home = openHome(node, join(directory, '../homes'));
 const deputies = new Deputies(node, home, {
   directory,
@@ -53,7 +53,7 @@ const deputies = new Deputies(node, home, {
     return 2;
   },
 });
-const findLost = lostFinder(node, { home, hosting, members: { members: new Map(), checks: new Set() }, returns: () => false, nodeLost() {} });
+const findLost = createLostJobDetector(node, { home, hosting, members: { members: new Map(), checks: new Set() }, returns: () => false, nodeLost() {} });
 const looks = setInterval(() => {
   findLost();
   // A node is dead until its jobs are given up: later tests need it again.

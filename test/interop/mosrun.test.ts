@@ -1,4 +1,4 @@
-// The real mosrun, run by dash, before agents with a plain engine: what shells, pipes, files, signals and terminals make of it; and two agents over the link.
+// Tests the real mosrun under dash against two agents with a plain engine: shells, pipes, files, signals and terminals.
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -22,7 +22,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { statOf } from '../../src/agent/jobs/criu/processes.ts';
-import { bundle, ip, makeSpaces, removeSpaces } from './namespaces.ts';
+import { bundle, ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 const mosrun = fileURLToPath(new URL('../../src/agent/tools/mosrun', import.meta.url));
 const spaces = ['hy1', 'hy2'];
@@ -57,7 +57,7 @@ class Agent {
 /** A program that makes a file and ends by itself once its agent is gone. */
 const untilNobodyListens = (file: string) => `sh -c "echo up > ${file}; while echo x; do sleep 0.2; done"`;
 
-/** What a shell prints and ends with. */
+/** Returns a shell's output and exit status. */
 async function sh(text: string, shell = 'bash'): Promise<string> {
   const child = spawn(shell, ['-c', text], { env, cwd: top, stdio: ['ignore', 'pipe', 'pipe'], timeout: 30_000, killSignal: 'SIGKILL' });
   let said = '';
@@ -73,7 +73,7 @@ async function pidIn(name: string): Promise<number> {
   return Number(readFileSync(path, 'utf8'));
 }
 
-/** Somebody at a terminal. */
+/** Simulates a user at a terminal. */
 class Terminal {
   readonly child: ChildProcessWithoutNullStreams;
   private said = '';
@@ -88,7 +88,7 @@ class Terminal {
     this.child.stdin.write(text);
   }
 
-  /** Waits until this was shown after what was waited for before. */
+  /** Waits for `text` after the previous match. */
   async shows(text: string): Promise<void> {
     await expect.poll(() => this.said.slice(this.at), { timeout: 15_000 }).toContain(text);
     this.at = this.said.indexOf(text, this.at) + text.length;
@@ -120,7 +120,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   for (const agent of [one, two]) await agent?.end('SIGKILL');
-  removeSpaces(spaces);
+  removeNamespaces(spaces);
   rmSync(top, { recursive: true, force: true });
 });
 
@@ -150,7 +150,7 @@ describe('in a shell', () => {
     expect(await sh(text)).toBe(said);
   });
 
-  test('wrong words are told, and nodes that there are not', async () => {
+  test('invalid arguments and unknown nodes are reported', async () => {
     expect(await sh('mosrun')).toMatch(/^mosrun: name a program\n {2}usage: mosrun .*\n\[2\]$/);
     expect(await sh('mosrun -q x')).toMatch(/^mosrun: -q is no option\n {2}usage: mosrun .*\n\[2\]$/);
     expect(await sh('runon n9 x')).toMatch(/^runon: no node of the map is "n9".*\n {2}usage: runon .*\n\[2\]$/);
@@ -176,7 +176,7 @@ describe('in a shell', () => {
 });
 
 describe('at a terminal', () => {
-  test('Ctrl-C ends the program there, and a shell goes on', async () => {
+  test('Ctrl-C ends the remote program, and the shell continues', async () => {
     const terminal = new Terminal('bash --norc -i');
     terminal.type('mosrun sh -c "tty; echo up; sleep 100"\n');
     await terminal.shows('/dev/pts/');
@@ -223,7 +223,7 @@ describe('at a terminal', () => {
     await terminal.end();
   });
 
-  test('one in the background takes nothing of what is typed', async () => {
+  test('a background job consumes no typed input', async () => {
     const terminal = new Terminal('bash --norc -i');
     terminal.type('mosrun sh -c "sleep 1; echo from behind" &\n');
     terminal.type('echo typed $((3+3))\n');
@@ -233,8 +233,8 @@ describe('at a terminal', () => {
   });
 });
 
-describe('when an agent ends', () => {
-  test('in order, the next one goes on with what it had of a job, whose reader was slow and whose writer was not', async () => {
+describe('when an agent stops', () => {
+  test('cleanly, the next one resumes the buffered streams of a job with a slow reader', async () => {
     const program = 'read -r word; touch goes; seq 1 90000; echo $word; until [ -e more ]; do sleep 0.1; done; cksum';
     const typed = '(echo typed; seq 1 90000; until [ -e away ]; do sleep 0.1; done; seq 1 90000)';
     const job = sh(`${typed} | mosrun -2 sh -c '${program}' | (until [ -e again ]; do sleep 0.1; done; cksum)`);
@@ -242,7 +242,7 @@ describe('when an agent ends', () => {
     const exit = once(one.child, 'exit');
     one.child.stdin.end();
     await exit;
-    // While there is none.
+    // Runs `act` while no agent runs.
     writeFileSync(join(top, 'away'), '');
     one = new Agent(1);
     await one.heard('"ready"');
@@ -253,7 +253,7 @@ describe('when an agent ends', () => {
     expect(await job).toBe(await sh('(seq 1 90000; echo typed; (seq 1 90000; seq 1 90000) | cksum) | cksum'));
   });
 
-  /** While there is none. */
+  /** Runs `act` while no agent runs. */
   async function withoutAgent(act: () => void | Promise<void>): Promise<void> {
     const exit = once(one.child, 'exit');
     one.child.stdin.end();
@@ -263,7 +263,7 @@ describe('when an agent ends', () => {
     await one.heard('"ready"');
   }
 
-  /** A job on node 2 of which a file says that it runs; gives what its mosrun ends with, and that one's pid. */
+  /** Starts a job on node 2 and waits for its marker file. Returns mosrun's result and pid. */
   async function elsewhere(file: string, program: string, before = ':'): Promise<{ readonly said: Promise<string>; readonly pid: number }> {
     const said = sh(`${before}; echo $$ > ${file}.pid; exec mosrun -2 sh -c '${program}'`);
     await expect.poll(() => existsSync(join(top, file)), { timeout: 10_000 }).toBe(true);
@@ -274,20 +274,20 @@ describe('when an agent ends', () => {
     const said = sh(`(mosrun sh -c 'seq 1 30000; touch wrote; exit 3'; echo $? > ended) | (until [ -e read ]; do sleep 0.1; done; cksum)`);
     await expect.poll(() => existsSync(join(top, 'wrote')), { timeout: 10_000 }).toBe(true);
     await one.heard('job.started');
-    await new Promise((resolve) => setTimeout(resolve, 500)); // its end is heard
+    await new Promise((resolve) => setTimeout(resolve, 500)); // let the exit report arrive
     await withoutAgent(() => {});
     writeFileSync(join(top, 'read'), '');
     expect(await said).toBe(await sh('seq 1 30000 | cksum'));
     expect(readFileSync(join(top, 'ended'), 'utf8')).toBe('3\n');
   });
 
-  test('a signal that comes before the next one reaches the program all the same', async () => {
+  test('a signal sent before the restart still reaches the program', async () => {
     const { said, pid } = await elsewhere('listens', 'trap "echo heard; exit 5" USR1; touch listens; while :; do sleep 0.1; done 2>/dev/null');
     await withoutAgent(() => void process.kill(pid, 'SIGUSR1'));
     expect(await said).toBe('heard\n[5]');
   });
 
-  test('and a deputy is killed before there is another, its program ends', async () => {
+  test('and a deputy is killed before the restart, its program ends', async () => {
     const { said, pid } = await elsewhere('alone', 'touch alone; exec sleep 2718');
     await withoutAgent(async () => {
       process.kill(pid, 'SIGKILL');
@@ -298,7 +298,7 @@ describe('when an agent ends', () => {
     expect(readdirSync(place(1))).toEqual(['agent']);
   });
 
-  test('and its node has another number then, a program does not run twice', async () => {
+  test('and its node id changes, a program does not run twice', async () => {
     const { said } = await elsewhere('once', 'echo run >> once; exec sleep 1618');
     await withoutAgent(() => {
       const homes = join(top, '1', 'homes');
@@ -316,7 +316,7 @@ describe('when an agent ends', () => {
     await expect.poll(opened, { timeout: 10_000 }).toContain(join(place(1), String(pid), 'in'));
   }
 
-  test('a program sees the end of its input, though who wrote that has ended before the next one', async () => {
+  test('a program sees EOF even if the writer exited before the restart', async () => {
     const input = 'seq 1 45000';
     const { said, pid } = await elsewhere('waits', 'touch waits; until [ -e reads ]; do sleep 0.1; done; cksum', `${input} > long; exec < long`);
     // The writer can end only while an agent takes its bytes. The two that stay carry the output.
@@ -326,7 +326,7 @@ describe('when an agent ends', () => {
     expect(await said).toBe(await sh(`${input} | cksum`));
   });
 
-  test('what a deputy that does not get its turn has written is not lost with the next one', async () => {
+  test('data written by a starved deputy survives the restart', async () => {
     const { said, pid } = await elsewhere('starts', 'touch starts; until [ -e turns ]; do sleep 0.1; done; cksum', 'seq 1 300000 > longer; exec < longer');
     process.kill(pid, 'SIGSTOP');
     await withoutAgent(() => {});
@@ -336,7 +336,7 @@ describe('when an agent ends', () => {
     expect(await said).toBe(await sh('cksum < longer'));
   });
 
-  test('and had not found a node for a job yet, that has what was read for it', async () => {
+  test('before placing a job, the job still gets the input already read', async () => {
     writeFileSync(join(top, '1/undecided'), '');
     const said = sh('echo $$ > early.pid; echo word > word; exec mosrun -b cat < word');
     await taken(await pidIn('early.pid'));
@@ -345,7 +345,7 @@ describe('when an agent ends', () => {
     expect(await said).toBe('word\n[0]');
   });
 
-  test('while a deputy opens its files, it comes to the next one', async () => {
+  test('while a deputy opens its files, the deputy connects to the next agent', async () => {
     let said: Promise<string> | undefined;
     await withoutAgent(async () => {
       const stat = readFileSync('/proc/self/stat', 'latin1');
@@ -362,7 +362,7 @@ describe('when an agent ends', () => {
     expect(await said).toBe('it ran\n[0]');
   });
 
-  test('and cannot keep what it had of one job, it keeps that of the others', async () => {
+  test('and cannot save the state of one job, it saves the others', async () => {
     const first = await elsewhere('unkept', 'touch unkept; exec sleep 577');
     const second = await elsewhere('kept', 'touch kept; until [ -e goeson ]; do sleep 0.1; done; cksum', 'seq 1 300000 > kept.in; exec < kept.in');
     const homes = join(top, '1/homes');
@@ -402,7 +402,7 @@ describe('when an agent ends', () => {
     expect(await job).toMatch(/^mosrun: the job is lost: node 2, where it ran, is down\n\[SIGKILL\]$/);
   });
 
-  test('and is started again, deputies of jobs that it does not have any more hear of it', async () => {
+  test('and restarts, the deputies of jobs it no longer has are notified', async () => {
     const job = sh(`exec mosrun ${untilNobodyListens('here')} > /dev/null`);
     await expect.poll(() => existsSync(join(top, 'here')), { timeout: 10_000 }).toBe(true);
     await one.end('SIGKILL');
@@ -412,7 +412,7 @@ describe('when an agent ends', () => {
     expect(await sh('mosrun echo again')).toBe('again\n[0]');
   });
 
-  test('without one mosrun says so, and what to do', async () => {
+  test('mosrun reports the missing agent with a hint', async () => {
     await one.end('SIGKILL');
     expect(await sh('mosrun echo x')).toMatch(/^mosrun: no agent of farm runs on this node.*\n {2}systemctl status farm-agent.*\n\[2\]$/);
   });
@@ -425,7 +425,7 @@ describe('a program', () => {
     await Promise.all([one.heard('"ready"'), two.heard('"ready"')]);
   });
 
-  test('stands when its mosrun is stopped by SIGSTOP, and goes on with it', async () => {
+  test('stops and resumes with its mosrun on SIGSTOP', async () => {
     // Not dash: stopped amid a vfork(2), it would wait for its stopped child in state D.
     const said = sh('echo $$ > stops.pid; exec mosrun -2 bash -c "echo \\$\\$ > stands; until [ -e over ]; do sleep 0.1; done; echo went on"');
     await expect.poll(() => existsSync(join(top, 'stands')) && readFileSync(join(top, 'stands'), 'utf8'), { timeout: 10_000 }).toMatch(/\n/);
@@ -446,7 +446,7 @@ describe('a program', () => {
     process.kill(pid, 'SIGSTOP');
     await terminal.shows('Stopped');
     await expect.poll(() => statOf(program)?.state, { timeout: 10_000 }).toBe('T');
-    // What carries the bytes was reading already: it has the first line, and all stand when it wants the second.
+    // The relay was already reading: it gets the first line, and all stop when it reads the second.
     terminal.type('\n');
     await expect.poll(() => sh(`ps -o stat= --ppid ${pid} | grep -vc T`), { timeout: 10_000 }).toBe('0\n[1]');
     terminal.type('fg\n');

@@ -1,4 +1,4 @@
-// Network namespaces, and the programs that run in them: what the wires of dhcp.test.ts and ndp.test.ts have in common.
+// Network namespace helpers shared by dhcp.test.ts and ndp.test.ts.
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -14,8 +14,8 @@ export function makeSpaces(names: readonly string[]): void {
   }
 }
 
-/** Ends what a failed test may have left in the namespaces, a client in the background say, and removes them. */
-export function removeSpaces(names: readonly string[]): void {
+/** Kills processes left by failed tests and removes the namespaces. */
+export function removeNamespaces(names: readonly string[]): void {
   for (const name of names) {
     const { stdout } = spawnSync('ip', ['netns', 'pids', name], { encoding: 'utf8' });
     for (const pid of stdout.split('\n').filter((each) => each !== '')) spawnSync('kill', [pid]);
@@ -23,7 +23,7 @@ export function removeSpaces(names: readonly string[]): void {
   }
 }
 
-/** Makes one file of a program beside these tests: `ip netns exec` starts it with plain node. */
+/** Bundles a helper so that plain node can run it under `ip netns exec`. */
 export async function bundle(program: URL, outfile: string): Promise<void> {
   await build({
     entryPoints: [fileURLToPath(program)],
@@ -38,7 +38,7 @@ export async function bundle(program: URL, outfile: string): Promise<void> {
 /** Nothing of the tester's own environment: clients hand theirs to their scripts, which print it. */
 const env = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' };
 
-/** Runs a program in a namespace and gives all it said, and `status <n>`. */
+/** Runs a program in a namespace and returns its output plus `status <n>`. */
 export async function inside(where: string, command: string, args: readonly string[]): Promise<string> {
   const child = spawn('ip', ['netns', 'exec', where, command, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'], timeout: 40_000 });
   let said = '';
@@ -53,8 +53,8 @@ export async function inside(where: string, command: string, args: readonly stri
 
 export type Line = { readonly event: string } & Readonly<Record<string, unknown>>;
 
-/** One of our services in a namespace: a bundled program that tells events as lines of JSON and ends with its stdin. */
-export class Told {
+/** A bundled service in a namespace. It prints events as JSON lines and exits when stdin closes. */
+export class ServiceProcess {
   readonly lines: Line[] = [];
   readonly child: ChildProcess;
   private wake: () => void = () => {};
@@ -72,7 +72,7 @@ export class Told {
     return this.child.exitCode !== null || this.child.signalCode !== null;
   }
 
-  /** The first event of this name, past or to come; the test's own time limit ends the wait. */
+  /** Waits for the first matching event, past or future, until the test times out. */
   async heard(event: string, matching: (line: Line) => boolean = () => true): Promise<Line> {
     for (;;) {
       const found = this.lines.find((line) => line.event === event && matching(line));
@@ -89,7 +89,7 @@ export class Told {
     });
   }
 
-  /** Ends it, if it has not ended. */
+  /** Stops the process if it is running. */
   async end(): Promise<void> {
     if (this.ended) return;
     const exit = once(this.child, 'exit');

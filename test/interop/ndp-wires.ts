@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as namespaces from './namespaces.ts';
-import { bundle, inside, ip, type Line, Told } from './namespaces.ts';
+import { bundle, inside, ip, type Line, ServiceProcess } from './namespaces.ts';
 
 export { inside, ip } from './namespaces.ts';
 
@@ -37,7 +37,7 @@ export async function exchange(frame: Buffer, seconds: number): Promise<string> 
 }
 
 /** Our service in the server's namespace. */
-export class Advertiser extends Told {
+export class Advertiser extends ServiceProcess {
   count(event: string): number {
     return this.lines.filter((line) => line.event === event).length;
   }
@@ -47,7 +47,7 @@ export class Advertiser extends Told {
     return Number(execFileSync('pgrep', ['-P', String(this.child.pid), '-x', 'perl'], { encoding: 'utf8' }));
   }
 
-  /** Ends it and gives its counters. */
+  /** Stops the service and returns its counters. */
   async close(): Promise<Line> {
     this.child.stdin?.end();
     return this.heard('closed');
@@ -67,11 +67,8 @@ export async function endAll(): Promise<void> {
   for (const advertiser of running.splice(0)) await advertiser.end();
 }
 
-/**
- * Both ends of the wire, up. Their link-local addresses are given to them, as they would make them themselves, for that takes the kernel up to
- * two seconds, of which it tells nobody when they are over.
- */
-export function layWire(): void {
+/** Brings up both ends. Link-local addresses are set explicitly, because the kernel takes up to two seconds and does not signal completion. */
+export function createVethLink(): void {
   ip('-n', space.server, 'link', 'add', 'sa', 'address', macs.server, 'type', 'veth', 'peer', 'name', 'a0', 'address', macs.client, 'netns', space.client);
   for (const [where, name] of [
     [space.server, 'sa'],
@@ -99,6 +96,6 @@ export async function makeSpaces(): Promise<void> {
 }
 
 export function removeSpaces(): void {
-  namespaces.removeSpaces(Object.values(space));
+  namespaces.removeNamespaces(Object.values(space));
   rmSync(folder, { recursive: true, force: true });
 }

@@ -1,4 +1,5 @@
-// Other people's router discovery against our service, on a wire between two network namespaces:  client  a0 ------ sa  server
+// Tests third-party router discovery clients across two network namespaces:
+// client a0 ------ sa server
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
@@ -17,7 +18,7 @@ import {
   giveAddress,
   inside,
   ip,
-  layWire,
+  createVethLink,
   macs,
   makeSpaces,
   removeSpaces,
@@ -32,8 +33,8 @@ function missing(...programs: string[]): string | undefined {
   return absent.length === 0 ? undefined : `needs ${absent.join(', ')}`;
 }
 
-/** Skips with a reason where a program is missing, and fails there if this is CI, where nothing may be missing. */
-function tryWith(programs: readonly string[], name: string, body: () => Promise<void>): void {
+/** Skips the test if a program is missing, or fails it in CI. */
+function testRequiring(programs: readonly string[], name: string, body: () => Promise<void>): void {
   const reason = missing(...programs);
   if (reason !== undefined && process.env['CI'] !== undefined) throw new Error(`${name}: ${reason}`);
   test.skipIf(reason !== undefined)(reason === undefined ? name : `${name} (${reason})`, body);
@@ -46,7 +47,7 @@ beforeAll(async () => {
 });
 
 beforeEach(() => {
-  if (isPossible) layWire();
+  if (isPossible) createVethLink();
 });
 
 afterEach(async () => {
@@ -62,7 +63,7 @@ const serverLinkLocal = Buffer.from('fe8000000000000000000afffe0b0001', 'hex');
 const answerToIpxe = advertisement(mac(macs.server), serverLinkLocal, client, clientLinkLocal).toString('hex');
 
 describe('a machine in its boot loader', () => {
-  tryWith(['rdisc6'], 'is told by rdisc6 that there is a router which is none', async () => {
+  testRequiring(['rdisc6'], 'is told by rdisc6 that there is a router which is none', async () => {
     await advertise('sa', macs.client);
     const said = await inside(space.client, 'rdisc6', ['-1', '-v', 'a0']);
     expect(said).toMatch(/Hop limit +: +undefined/);
@@ -74,13 +75,13 @@ describe('a machine in its boot loader', () => {
     expect(said).toContain('status 0');
   });
 
-  tryWith([], 'is answered to the very frame that iPXE sends, with one that is for it alone', async () => {
+  testRequiring([], 'is answered to the very frame that iPXE sends, with one that is for it alone', async () => {
     const service = await advertise('sa', macs.client);
     expect(await exchange(ipxeSolicitation, 20)).toBe(answerToIpxe);
     expect(await service.close()).toMatchObject({ received: 1, sent: 1 });
   });
 
-  tryWith(['rdisc6'], 'whose Linux hears the answer gets neither a router nor an address by it', async () => {
+  testRequiring(['rdisc6'], 'whose Linux hears the answer gets neither a router nor an address by it', async () => {
     sysctl(space.client, 'net.ipv6.conf.a0.accept_ra=2');
     await advertise('sa', macs.client);
     const before = [ip('-n', space.client, '-6', 'route').toString(), ip('-n', space.client, '-6', 'address').toString()];
@@ -90,14 +91,14 @@ describe('a machine in its boot loader', () => {
 });
 
 describe('others', () => {
-  tryWith(['rdisc6'], 'a machine that is not in its loader hears nothing', async () => {
+  testRequiring(['rdisc6'], 'a machine that is not in its loader hears nothing', async () => {
     const service = await advertise('sa', '52:54:00:fa:00:99');
     expect(await inside(space.client, 'rdisc6', ['-1', '-r', '2', '-w', '300', 'a0'])).toContain('status 2');
     expect(await service.heard('ra.ignore')).toMatchObject({ mac: macs.client, reason: 'not-loading' });
     expect(await service.close()).not.toHaveProperty('sent');
   });
 
-  tryWith([], 'malformed and forged solicitations stop nothing and are told once a kind', async () => {
+  testRequiring([], 'malformed and forged solicitations stop nothing and are told once a kind', async () => {
     const service = await advertise('sa', macs.client);
     const broken = [
       solicitation({ message: Buffer.from('8500000000000000' + '0100525400fa0001', 'hex') }),
@@ -114,7 +115,7 @@ describe('others', () => {
     expect(service.lines.filter(({ event }) => event === 'ra.garbage').map(({ code }) => code)).toEqual(['ndp.option', 'short', 'ipv6.checksum']);
   });
 
-  tryWith(['ndisc6'], 'no other traffic of the interface reaches us', async () => {
+  testRequiring(['ndisc6'], 'no other traffic of the interface reaches us', async () => {
     const service = await advertise('sa', macs.client);
     expect(await inside(space.client, 'ndisc6', ['-1', 'fe80::aff:fe0b:1', 'a0'])).toContain('status 0');
     expect(await exchange(ipxeSolicitation, 20)).toBe(answerToIpxe);
@@ -122,8 +123,8 @@ describe('others', () => {
   });
 });
 
-describe('what can be in the way', () => {
-  tryWith([], 'an interface without IPv6 is told once, and answered from as soon as it has an address', async () => {
+describe('failure cases', () => {
+  testRequiring([], 'an interface without IPv6 is told once, and answered from as soon as it has an address', async () => {
     sysctl(space.server, 'net.ipv6.conf.sa.disable_ipv6=1');
     const service = await advertise('sa', macs.client);
     expect(await exchange(ipxeSolicitation, 0)).toBe('');
@@ -135,16 +136,16 @@ describe('what can be in the way', () => {
     expect(service.count('ra.no-address')).toBe(1);
   });
 
-  tryWith([], 'an interface that goes and comes back is listened on again', async () => {
+  testRequiring([], 'an interface that goes and comes back is listened on again', async () => {
     const service = await advertise('sa', macs.client);
     removeWire();
     expect(await service.heard('ra.lost')).toMatchObject({ interface: 'sa', retryMilliseconds: 1000 });
-    layWire();
+    createVethLink();
     await service.heard('ra.ready');
     expect(await exchange(ipxeSolicitation, 20)).toBe(answerToIpxe);
   });
 
-  tryWith([], 'an interface that is down is listened on once it is up, and is told of once', async () => {
+  testRequiring([], 'an interface that is down is listened on once it is up, and is told of once', async () => {
     ip('-n', space.server, 'link', 'set', 'sa', 'down');
     const service = await advertise('sa', macs.client);
     expect(await service.heard('ra.lost')).toMatchObject({ reason: 'the network interface sa is down', hint: expect.stringContaining('ip link set sa up') });
@@ -155,14 +156,14 @@ describe('what can be in the way', () => {
     expect(service.count('ra.lost')).toBe(1);
   });
 
-  tryWith([], 'an interface that is not there does not keep the service from starting', async () => {
+  testRequiring([], 'an interface that is not there does not keep the service from starting', async () => {
     const service = await advertise('nowhere0', macs.client);
     expect(await service.heard('ra.lost')).toMatchObject({ reason: 'there is no network interface nowhere0' });
     expect(await service.heard('ready')).toMatchObject({ sockets: [] });
     expect(await service.close()).toEqual({ event: 'closed' });
   });
 
-  tryWith([], 'a helper that is killed is started again', async () => {
+  testRequiring([], 'a helper that is killed is started again', async () => {
     const service = await advertise('sa', macs.client);
     process.kill(service.socketHolder(), 'SIGKILL');
     expect(await service.heard('ra.lost')).toMatchObject({ reason: expect.stringContaining('SIGKILL') });
@@ -170,7 +171,7 @@ describe('what can be in the way', () => {
     expect(await exchange(ipxeSolicitation, 20)).toBe(answerToIpxe);
   });
 
-  tryWith([], 'the helper does not outlive a service that is killed', async () => {
+  testRequiring([], 'the helper does not outlive a service that is killed', async () => {
     const service = await advertise('sa', macs.client);
     const gone = once(spawn('tail', [`--pid=${service.socketHolder()}`, '-s', '0.1', '-f', '/dev/null'], { stdio: 'ignore' }), 'exit');
     service.child.kill('SIGKILL');
@@ -179,7 +180,7 @@ describe('what can be in the way', () => {
 });
 
 describe('farm serve', () => {
-  /** Runs it with one node, the client, until `act` has ended; gives the log. It has to end with status 0. */
+  /** Runs farm serve with one node during `act` and returns the log. It must exit with 0. */
   async function served(act: () => Promise<void>): Promise<readonly string[]> {
     const directory = mkdtempSync(join(folder, 'farm-'));
     const farm = (...args: string[]) => execFileSync(process.execPath, [command, '-C', directory, ...args], { stdio: 'pipe' });
@@ -206,7 +207,7 @@ describe('farm serve', () => {
     return lines;
   }
 
-  tryWith(['udhcpc'], 'answers a node once its ROM has asked for an address', async () => {
+  testRequiring(['udhcpc'], 'answers a node once its ROM has asked for an address', async () => {
     const lines = await served(async () => {
       expect(await exchange(ipxeSolicitation, 1)).toBe('');
       expect(await inside(space.client, 'udhcpc', ['-i', 'a0', '-f', '-q', '-n', '-V', 'PXEClient', '-s', '/bin/true'])).toContain('status 0');
@@ -215,7 +216,7 @@ describe('farm serve', () => {
     expect(lines.find((line) => line.includes('"serve.ready"'))).toContain('"icmp6 on sa"');
   });
 
-  tryWith(['udhcpc'], 'serves without IPv6', async () => {
+  testRequiring(['udhcpc'], 'serves without IPv6', async () => {
     sysctl(space.server, 'net.ipv6.conf.all.disable_ipv6=1');
     try {
       const lines = await served(async () => {

@@ -65,7 +65,7 @@ async function until(what: string, test: () => boolean): Promise<void> {
   throw new Error(`not within 10 s: ${what}`);
 }
 
-/** Both nodes mount and read what is in the recording, by the load generator, each from its own address; how many calls were answered. */
+/** Replays the recording from both nodes' addresses and returns the call counts. */
 function nodesRead(): { readonly operations: number; readonly failed: number; readonly clients: number } {
   const recording = join(directory, 'recording');
   writeFileSync(
@@ -120,7 +120,7 @@ describe.skipIf(lacking !== undefined)(`the NFS processes${lacking === undefined
     expect(inside('rpcinfo', '-n', '2049', '-u', '10.11.0.1', '100003', '3')).toContain('ready and waiting');
   });
 
-  it('are started again when one is killed, and who connects meanwhile waits', async () => {
+  it('are restarted when killed, while new connections wait', async () => {
     const [killed] = nfsProcesses();
     if (killed === undefined) throw new Error('there is none');
     process.kill(killed, 'SIGKILL');

@@ -1,4 +1,4 @@
-// libnfs' command-line clients against our server: other people's RPC, XDR and NFSv3. https://github.com/sahlberg/libnfs
+// Tests RPC, XDR and NFSv3 with the libnfs command-line clients. https://github.com/sahlberg/libnfs
 import { execFile, execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -57,7 +57,7 @@ describe.skipIf(missing.length > 0)(title, () => {
     rmSync(folder, { recursive: true });
   });
 
-  test.each([0, 1, 4095, 1_000_000, 5_000_001])('a file of %i bytes comes back as it went', async (size) => {
+  test.each([0, 1, 4095, 1_000_000, 5_000_001])('a file of %i bytes round-trips', async (size) => {
     const content = randomBytes(size);
     const local = join(folder, `out-${size}`);
     const copy = join(folder, `back-${size}`);
@@ -91,8 +91,8 @@ describe.skipIf(missing.length > 0)(title, () => {
     expect(stdout).toContain('deep');
   });
 
-  /** What a program that failed has said; some of libnfs' say it on stdout. */
-  async function complaint(program: string, args: readonly string[]): Promise<string> {
+  /** Returns a failed program's output; some libnfs tools print errors to stdout. */
+  async function failureOutput(program: string, args: readonly string[]): Promise<string> {
     const failed: unknown = await execute(program, args).catch((error: unknown) => error);
     if (!(failed instanceof Error) || !('stdout' in failed && 'stderr' in failed)) throw new Error(`${program} ${args.join(' ')} did not fail`);
     return `${failed.stdout}${failed.stderr}`;
@@ -100,13 +100,13 @@ describe.skipIf(missing.length > 0)(title, () => {
 
   test('another user is kept out', async () => {
     const user = '&uid=5&gid=5';
-    expect(await complaint('nfs-ls', [url('/closed', user)])).toMatch(/ACCES/);
-    expect(await complaint('nfs-cp', [join(folder, 'out-1'), url('/export/of-5', user)])).toMatch(/ACCES/);
+    expect(await failureOutput('nfs-ls', [url('/closed', user)])).toMatch(/ACCES/);
+    expect(await failureOutput('nfs-cp', [join(folder, 'out-1'), url('/export/of-5', user)])).toMatch(/ACCES/);
   });
 
-  test('what is not there is said not to be', async () => {
-    expect(await complaint('nfs-cat', [url('/export/nothing')])).toMatch(/NOENT/);
-    expect(await complaint('nfs-ls', [url('/nothing')])).toMatch(/NOENT/);
+  test('a missing path is reported', async () => {
+    expect(await failureOutput('nfs-cat', [url('/export/nothing')])).toMatch(/NOENT/);
+    expect(await failureOutput('nfs-ls', [url('/nothing')])).toMatch(/NOENT/);
   });
 
   test('twelve clients copy at once', async () => {

@@ -7,7 +7,7 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import type { ByteReader } from '../../src/base/bytes.ts';
 import { readTestArguments, writeLockArguments, writeUnlockArguments } from '../../src/nlm/arguments.ts';
 import { type LockArguments, nlmProcedures, nlmProgram } from '../../src/nlm/nlm.ts';
-import { nsmProcedures, nsmProgram, readMonitorResult, writeMonitoring } from '../../src/nlm/nsm.ts';
+import { nsmProcedures, nsmProgram, readMonitorResult, writeMonitorRequest } from '../../src/nlm/nsm.ts';
 import { readStatusResult, writeStatusResult } from '../../src/nlm/results.ts';
 import { openRpcClient } from '../../src/nlm/rpc-client.ts';
 import { systemTimers } from '../../src/nlm/server.ts';
@@ -21,7 +21,7 @@ const [, , stateDirectory = '', own = ''] = process.argv;
 const address = ipv4(own);
 const server = ipv4('10.11.0.1');
 const loopback = ipv4('127.0.0.1');
-/** NLM_SM_NOTIFY: how a Linux kernel has its statd tell it. */
+/** NLM_SM_NOTIFY: the callback from statd to the Linux kernel. */
 const notifyProcedure = 16;
 const secret = Buffer.from('0123456789abcdef');
 const say = (event: string, fields: object = {}) => void writeSync(1, `${JSON.stringify({ event, ...fields })}\n`);
@@ -61,7 +61,7 @@ async function monitor(): Promise<number> {
   const informed = { name: own, program: nlmProgram, version: 4, procedure: notifyProcedure };
   const args = { name: server, informed, secret };
   const call = { program: nsmProgram, version: 1, procedure: nsmProcedures.MON, transports: ['udp'], repeatable: false } as const;
-  const answer = await caller.call({ ...call, from: loopback, to: loopback, args: (writer) => writeMonitoring(writer, args) });
+  const answer = await caller.call({ ...call, from: loopback, to: loopback, args: (writer) => writeMonitorRequest(writer, args) });
   if (answer.kind !== 'answered') throw new Error(answer.reason);
   const { accepted, state } = readMonitorResult(answer.results);
   say('monitored', { accepted, state });

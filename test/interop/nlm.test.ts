@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { bundle, inside, ip, makeSpaces, removeSpaces, Told } from './namespaces.ts';
+import { bundle, inside, ip, makeSpaces, removeNamespaces, ServiceProcess } from './namespaces.ts';
 
 const tag = `fnlm${process.pid % 10000}`;
 const space = { server: `${tag}s`, one: `${tag}a`, two: `${tag}b` };
@@ -38,7 +38,7 @@ const nodeScript = /* sh */ `
 `;
 
 /** A node is a shell script first. */
-class Node extends Told {
+class Node extends ServiceProcess {
   constructor(where: string, script: string, program: string, state: string, own: string) {
     super(where, script, [program, state, own]);
   }
@@ -60,11 +60,11 @@ class Node extends Told {
 describe.skipIf(missing.length > 0)(title, () => {
   const folder = mkdtempSync(join(tmpdir(), 'farm-nlm-'));
   const programs = { server: join(folder, 'server.mjs'), node: join(folder, 'node.mjs'), starter: join(folder, 'starter.mjs') };
-  let server: Told;
+  let server: ServiceProcess;
   let nodes: { readonly one: Node; readonly two: Node };
 
   const serve = async () => {
-    server = new Told(space.server, programs.server, [join(folder, 'locks-monitored')]);
+    server = new ServiceProcess(space.server, programs.server, [join(folder, 'locks-monitored')]);
     await server.heard('ready');
   };
 
@@ -98,7 +98,7 @@ describe.skipIf(missing.length > 0)(title, () => {
   });
 
   afterAll(async () => {
-    removeSpaces(Object.values(space));
+    removeNamespaces(Object.values(space));
     rmSync(folder, { recursive: true, force: true });
   });
 
@@ -127,7 +127,7 @@ describe.skipIf(missing.length > 0)(title, () => {
     expect(await one.does('lock')).toBe('GRANTED');
   });
 
-  test('a server that was killed tells statd, statd its kernel, and the lock is taken back before anybody else has it', async () => {
+  test('after a server kill, statd is notified and the lock is reclaimed before others get it', async () => {
     const { one, two } = nodes;
     server.child.kill('SIGKILL');
     await serve();

@@ -1,23 +1,23 @@
-// The certificate that farm makes with openssl: when it is kept, when it is made anew, and a renewal that fails.
+// Tests reuse, renewal and failed renewal of farm's generated certificate.
 import { X509Certificate } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { parseFarm } from '../../src/farm/config/config.ts';
-import { makeOwnCertificate } from '../../src/server/own-certificate.ts';
-import { standIn } from '../support/on-path.ts';
+import { ensureSelfSignedCertificate } from '../../src/server/own-certificate.ts';
+import { fakeProgram } from '../support/on-path.ts';
 
 const day = 86_400_000;
 
-it('is made anew near its end, for a new address and when it is damaged; if that fails, an old one stays', async () => {
+it('is renewed near expiry, for a new address or when corrupt, and kept if renewal fails', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'farm-certificate-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   mkdirSync(join(directory, 'state'));
   const [path, events] = [join(directory, 'state/tls.pem'), [] as string[]];
   const made = async (address: string, days = 0): Promise<string> => {
     const farm = parseFarm(`name: lab\ntls: {}\nnetworks: { main: { interface: eth1, address: ${address}/24 } }\n`, directory);
-    await makeOwnCertificate(farm, Date.now() + days * day, (_level, event) => events.push(event));
+    await ensureSelfSignedCertificate(farm, Date.now() + days * day, (_level, event) => events.push(event));
     return readFileSync(path, 'utf8');
   };
   const first = await made('10.11.0.1');
@@ -28,6 +28,6 @@ it('is made anew near its end, for a new address and when it is damaged; if that
   writeFileSync(path, '');
   const last = await made('10.12.0.1');
   expect(last).toContain('BEGIN CERTIFICATE');
-  onTestFinished(standIn('openssl', 'process.exit(1)').remove);
+  onTestFinished(fakeProgram('openssl', 'process.exit(1)').remove);
   expect([await made('10.12.0.1', 800), events]).toEqual([last, ['tls.unrenewed']]);
 });

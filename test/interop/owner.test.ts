@@ -1,4 +1,4 @@
-// Whose the files are that root makes in somebody else's directory: also where root is only that of a user's own namespace, as in a lab.
+// Tests the ownership of files that root creates in another user's directory, also inside a user namespace as in a lab.
 import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

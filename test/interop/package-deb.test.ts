@@ -38,14 +38,14 @@ describe('the Debian package', () => {
     expect(readFileSync(again).equals(readFileSync(deb))).toBe(true);
   });
 
-  it('says what it needs', () => {
+  it('declares its dependencies', () => {
     const field = (name: string): string => dpkg('-f', deb, name).trim();
     expect([field('Version'), field('Architecture')]).toEqual([version, 'all']);
     expect(field('Depends')).toBe('nodejs (>= 20.19), iproute2');
     expect(field('Recommends').split(', ')).toEqual(expect.arrayContaining(['mmdebstrap', 'squashfs-tools', 'qemu-system-x86', 'openssh-client']));
   });
 
-  it("has root's files only, of the time that was given, with no program for one kind of machine", () => {
+  it('has only root-owned, architecture-independent files with the given timestamp', () => {
     const lines = dpkg('-c', deb).trim().split('\n');
     expect(lines.length).toBeGreaterThan(500);
     expect(lines.filter((line) => !/^[-dl]rwxr[-w]xr-x root\/root |^[-l]rw-r--r-- root\/root |^lrwxrwxrwx root\/root /.test(line))).toEqual([]);
@@ -69,7 +69,7 @@ describe('the Debian package', () => {
     expect(told(copyright)).toEqual(expect.arrayContaining([...copied]));
   });
 
-  it('has a service for the farm in /srv/farm that nobody starts but the administrator', () => {
+  it('has a service for /srv/farm that is not started automatically', () => {
     const unit = readFileSync(join(root, 'usr/lib/systemd/system/farm.service'), 'utf8');
     expect(unit).toContain('\nExecStart=/usr/bin/farm -C /srv/farm serve\n');
     expect(unit).toContain('\nAssertPathExists=/srv/farm/farm.yaml\n');

@@ -1,4 +1,4 @@
-// `npm install -g` of the packed farm: everything works from another directory, without the source tree, as a person begins.
+// Tests that `npm install -g` of the tarball works without the source tree.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -31,7 +31,7 @@ beforeAll(() => {
 describe('installed by npm', () => {
   const installed = join(prefix, 'lib/node_modules/farm');
 
-  it('has what runs and what is read, and nothing of what only its makers need', () => {
+  it('has runtime files and docs, but no development files', () => {
     expect(readdirSync(installed).sort()).toEqual([
       'CHANGELOG.md',
       'LICENSE',
@@ -73,7 +73,7 @@ describe('installed by npm', () => {
   });
 
   it('starts the processes that it consists of', () => {
-    // It gets as far as the network, where there is no such card.
+    // Startup proceeds until it finds the interface missing.
     const { status, stderr } = spawnSync('farm', ['-C', directory, 'serve'], { encoding: 'utf8', cwd: home, env, timeout: 30_000 });
     expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringContaining('there is no network interface eth1') });
   });

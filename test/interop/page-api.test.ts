@@ -1,11 +1,11 @@
-// The API of the page as curl uses it from another machine: who may do what, by which way, and with which login.
+// Tests authentication and authorisation of the web API with curl from another machine.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { operations } from '../../src/page/api/answer.ts';
-import { roomShape } from '../../src/page/shapes.ts';
+import { operations } from '../../src/page/api/dispatch.ts';
+import { roomSchema } from '../../src/page/schemas.ts';
 import { Tokens } from '../../src/page/tokens.ts';
 import { command, farm } from '../support/farm-under-test.ts';
 import { type SimulatedRoom, serverAddress, simulateRoom } from '../support/simulated-room.ts';
@@ -64,8 +64,8 @@ describe('without a login', () => {
     expect(head).toMatch(/Content-Security-Policy: default-src 'none'; script-src 'self';.*frame-ancestors 'none'/);
   });
 
-  it('the room has machines, and no places, people or jobs; /status has no jobs either', () => {
-    const { machines, places, uses, jobs } = roomShape.parse(JSON.parse(curl(`${https}/api/v1/room`).body));
+  it('the room has machines but no positions, users or jobs; /status has no jobs either', () => {
+    const { machines, places, uses, jobs } = roomSchema.parse(JSON.parse(curl(`${https}/api/v1/room`).body));
     expect([Object.keys(machines), places, uses, jobs]).toEqual([['n1', 'n2'], {}, {}, {}]);
     expect(curl(`${http}/status`).body).not.toMatch(/simulate|people/);
     expect(curl(`${http}/metrics`).body).toContain('farm_node_up{node="n2"} 1\n');
@@ -80,13 +80,13 @@ describe('without a login', () => {
     expect(bootOfFirst()).toBe('default');
   });
 
-  it("the page's local socket has none of the orders of the control socket", () => {
+  it('the web UI’s local socket accepts no control socket commands', () => {
     expect(curl('http://farm/actions', '--unix-socket', join(room.directory, 'state/page.sock')).status).toBe(404);
   });
 });
 
 describe('a login', () => {
-  it('counts for nothing over plain HTTP from another machine, whatever the headers claim', () => {
+  it('is ignored over plain HTTP from another machine, whatever the headers claim', () => {
     const claims = ['-H', 'X-Forwarded-Proto: https', '-H', 'X-Forwarded-For: 127.0.0.1'];
     expect(refusal(`${http}/api/v1/boot`, ...bearer, ...claims, ...localBoot)).toBe('403 page.exposed');
     expect(refusal(`${http}/api/v1/session`, ...json({ token: newToken() }))).toBe('403 page.exposed');
@@ -110,7 +110,7 @@ describe('a login', () => {
     const cookie = cookieOf({ token });
     expect(refusal(`${https}/api/v1/session`, ...json({ token }))).toBe('401 page.login');
     expect(curl(`${https}/api/v1/logout`, ...cookie, ...json({})).head).toContain('Max-Age=0');
-    const ended = new Tokens(room.directory).make({ user: 'ann', until: Date.now() - 1 }, 0);
+    const ended = new Tokens(room.directory).create({ user: 'ann', until: Date.now() - 1 }, 0);
     for (const old of [cookie, ['-H', `Cookie: farm-lab=${ended}`]]) expect(refusal(`${https}/api/v1/boot`, ...old, ...localBoot)).toBe('401 page.login');
     expect(bootOfFirst()).toBe('default');
   });
@@ -131,7 +131,7 @@ describe('a login', () => {
     expect([bootOfFirst(), readFileSync(join(room.directory, 'farm.yaml'), 'utf8')]).toEqual(['default', before]);
   });
 
-  it("gives orders by HTTPS with farm's own certificate, and by HTTP from the server itself; the log names them", async () => {
+  it('can send commands by HTTPS, or by HTTP from the server itself, and they are logged', async () => {
     expect(curl(`${https}/api/v1/boot`, ...bearer, ...localBoot).status).toBe(200);
     expect(bootOfFirst()).toBe('local');
     expect(await room.server.heard('page.order', ({ path, refused }) => path === '/api/v1/boot' && refused === undefined)).toMatchObject({
@@ -142,7 +142,7 @@ describe('a login', () => {
     expect(bootOfFirst()).toBe('default');
   });
 
-  it('gets the room as events, until it is taken back', async () => {
+  it('receives room events until it is revoked', async () => {
     const token = newToken();
     const events = spawn('ip', [...curlWords(`${https}/api/v1/events`), '-N', '-H', `Authorization: Bearer ${token}`], {
       stdio: ['ignore', 'pipe', 'inherit'],

@@ -1,10 +1,10 @@
-// The page in Chromium, on a real server with simulated agents: by mouse, by keys, on a telephone, and with texts that look like markup.
+// Tests the web UI in Chromium with a real server and simulated agents: mouse, keyboard, phone layout and escaping.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { dragTo, notice, openBrowser, type PageBrowser, press, tile } from '../support/browser.ts';
+import { dragTo, expectNotice, openBrowser, type PageBrowser, press, tile } from '../support/browser.ts';
 import { farm, top } from '../support/farm-under-test.ts';
 import { makeImage } from '../support/made-image.ts';
 import { type SimulatedRoom, serverAddress, simulateRoom } from '../support/simulated-room.ts';
@@ -35,7 +35,7 @@ afterAll(async () => {
   await room?.end();
 });
 
-describe('the page', { timeout: 180_000 }, () => {
+describe('the web UI', { timeout: 180_000 }, () => {
   it('is below 100 KB packed', () => {
     const packed = ['index.html', 'page.js', 'page.css', 'icon.svg'].map((name) => gzipSync(readFileSync(join(top, 'dist/page/files', name))).length);
     expect(packed.reduce((sum, bytes) => sum + bytes)).toBeLessThan(100_000);
@@ -48,7 +48,7 @@ describe('the page', { timeout: 180_000 }, () => {
     expect(await page.locator('.totals span').allTextContents()).toEqual(['6 up', '12 jobs']);
   });
 
-  it('shows machines without a login, but no people, jobs or buttons, and has room on a telephone', async () => {
+  it('shows machines but no users, jobs or buttons without a login, and fits on a phone', async () => {
     const visitor = await browser.open(browser.origin, { viewport: { width: 360, height: 740 }, hasTouch: true });
     await tile(visitor, 'n3', 'up').tap();
     await visitor.getByRole('region', { name: 'Selected machines' }).waitFor();
@@ -57,21 +57,21 @@ describe('the page', { timeout: 180_000 }, () => {
     expect(await visitor.evaluate('document.documentElement.scrollWidth')).toBe(360);
     await visitor.getByLabel('Token').fill('guessed');
     await visitor.keyboard.press('Enter');
-    await notice(visitor, 'this token is wrong');
+    await expectNotice(visitor, 'this token is wrong');
     await visitor.close();
   });
 
-  it('tells of a job under the pointer, moves it where it is dropped, and home from the edge', async () => {
+  it('describes a job on hover, and migrates it to where it is dropped, or home from the edge', async () => {
     await dot('1-100-7').hover();
     await page
       .getByRole('tooltip')
       .filter({ hasText: /simulate of ann.*64 MB.*nothing holds it/s })
       .waitFor();
     await dragTo(dot('1-100-7'), tile(page, 'n2'));
-    await notice(page, 'runs on n2 now');
+    await expectNotice(page, 'runs on n2 now');
     await dot('1-100-7', 'on n2').waitFor();
     await dragTo(dot('1-100-7'), { x: 300, y: 710 });
-    await notice(page, 'runs on n1 now');
+    await expectNotice(page, 'runs on n1 now');
     await dot('1-100-7', 'on n1').waitFor();
   });
 
@@ -82,18 +82,18 @@ describe('the page', { timeout: 180_000 }, () => {
     await page.getByText('simulate of ann').first().press('Enter');
     await page.getByLabel('Move to').press('ArrowDown');
     await page.getByRole('button', { name: 'Move' }).press('Enter');
-    await notice(page, 'runs on n3 now');
+    await expectNotice(page, 'runs on n3 now');
     await dot('2-100-7', 'on n3').waitFor();
   });
 
   it('keeps the places of dragged machines in room.txt, and follows an edit of that file', async () => {
     await page.getByRole('button', { name: 'Arrange' }).click();
     await dragTo(tile(page, 'n1').locator('b'), tile(page, 'n6'));
-    await notice(page, 'kept in room.txt');
+    await expectNotice(page, 'kept in room.txt');
     expect(rows()).toBe('n6 n2 n3 n4 n5\nn1\n');
     await expect.poll(async () => (await tile(page, 'n1').boundingBox())?.y, soon).toBe(((await tile(page, 'n2').boundingBox())?.y ?? 0) + 132);
     await tile(page, 'n1').press('Shift+ArrowRight');
-    await notice(page, 'kept in room.txt');
+    await expectNotice(page, 'kept in room.txt');
     await expect.poll(rows, soon).toBe('n6 n2 n3 n4 n5\n. n1\n');
     await page.getByRole('button', { name: 'Arrange' }).click();
     writeFileSync(planFile(), 'n1 n2 . n3\nn4 n5 . n6 # the window\nn77\n');
@@ -102,29 +102,29 @@ describe('the page', { timeout: 180_000 }, () => {
     await page.getByText('room.txt line 3').waitFor({ state: 'detached' });
   });
 
-  it('gives one order to all machines in a frame', async () => {
+  it('sends one command to all selected machines', async () => {
     await makeImage(join(room.directory, 'images'), { name: 'other', files: {} });
     await dragTo(tile(page, 'n1').locator('b'), tile(page, 'n5'));
     await page.getByRole('heading', { name: 'n1, n2, n4, n5' }).waitFor();
     await page.getByRole('button', { name: 'Set boot' }).click();
-    await notice(page, 'the next boot is local');
+    await expectNotice(page, 'the next boot is local');
     const ordered: readonly { node: string; once?: string }[] = JSON.parse(farm(room.directory, 'boot', '--json'));
     expect(ordered.filter(({ once }) => once === 'local').map(({ node }) => node)).toEqual(['n1', 'n2', 'n4', 'n5']);
     await page.getByRole('button', { name: 'Restart' }).click();
-    await notice(page, 'restart is ordered');
+    await expectNotice(page, 'restart is ordered');
     await room.agents.heard('reboot', ({ node }) => node === 'n5');
     await page.getByRole('button', { name: 'Close' }).first().click();
   });
 
   it('gives a machine another image, shuts it down, and says what Wake-on-LAN cannot do', async () => {
     await press(page, 'n6', 'Set image');
-    await notice(page, 'from the next boot on');
+    await expectNotice(page, 'from the next boot on');
     await page.getByRole('definition').filter({ hasText: 'other' }).waitFor();
     await press(page, 'n6', 'Shut down');
-    await notice(page, 'shutdown is ordered');
+    await expectNotice(page, 'shutdown is ordered');
     await room.agents.heard('poweroff', ({ node }) => node === 'n6');
     await press(page, 'n6', 'Cut power');
-    await notice(page, 'n6: Wake-on-LAN can only switch on');
+    await expectNotice(page, 'n6: Wake-on-LAN can only switch on');
   });
 
   it.each([
@@ -137,7 +137,7 @@ describe('the page', { timeout: 180_000 }, () => {
     await page.locator('details', { hasText: title }).locator('pre', { hasText: text }).waitFor();
   });
 
-  it('lets a stranger in, with a name and a place', async () => {
+  it('registers an unknown machine with a name and position', async () => {
     ip('-n', room.wire, 'link', 'set', 'eth0', 'address', '52:54:00:99:00:01');
     await inside(room.wire, 'udhcpc', ['-i', 'eth0', '-n', '-q', '-t', '2', '-T', '1', '-s', '/bin/true']);
     const form = page.getByRole('form', { name: 'Let 52:54:00:99:00:01 in' });
@@ -146,12 +146,12 @@ describe('the page', { timeout: 180_000 }, () => {
     await page.locator('.notice.refused', { hasText: 'n1' }).waitFor();
     await form.getByLabel('Name').fill('constructor');
     await form.getByRole('button').click();
-    await notice(page, 'constructor is in the farm');
+    await expectNotice(page, 'constructor is in the farm');
     await tile(page, 'constructor', 'off').waitFor();
     expect(rows()).toBe('n1 n2 . n3\nn4 n5 . n6\n. constructor\n');
   });
 
-  it('shows markup in the words of nodes and files as text', async () => {
+  it('escapes markup from nodes and files', async () => {
     const markup = '<img src=x onerror=alert(1)>';
     room.change({ node: 'n4', command: markup });
     room.change({ node: 'n5', isSilent: true });
@@ -169,7 +169,7 @@ describe('the page', { timeout: 180_000 }, () => {
 
   it('says why a job was not moved, and what farm doctor finds', async () => {
     await dragTo(dot('1-101-7'), tile(page, 'n5'));
-    await notice(page, 'node 5 is not up');
+    await expectNotice(page, 'node 5 is not up');
     await page.getByRole('button', { name: 'Check the server' }).click();
     await page
       .getByRole('listitem')
@@ -177,7 +177,7 @@ describe('the page', { timeout: 180_000 }, () => {
       .waitFor();
   });
 
-  it('says when the server is gone, goes on when it is back, and hides the jobs when the login is taken back', async () => {
+  it('reports a lost server, reconnects, and hides jobs when the login is revoked', async () => {
     await room.stopServer();
     await page.getByRole('alert').getByText('The server does not answer').waitFor();
     await room.startServer();

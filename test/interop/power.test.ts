@@ -1,4 +1,4 @@
-// farm power in a network: tcpdump sees the magic packet on the node's side of the wire; what cannot be done is told with what to do.
+// Tests farm power on a network: tcpdump sees the magic packet, and unsupported actions get a hint.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -6,13 +6,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { standIn } from '../support/on-path.ts';
-import { ip, makeSpaces, removeSpaces } from './namespaces.ts';
+import { fakeProgram } from '../support/on-path.ts';
+import { ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 const command = join(fileURLToPath(new URL('../..', import.meta.url)), 'bin', 'farm');
 const directory = mkdtempSync(join(tmpdir(), 'farm-power-'));
 const [here, there] = [`hpow${process.pid % 10_000}a`, `hpow${process.pid % 10_000}b`] as const;
-const tool = standIn('ipmitool', "console.log('Chassis Power is off');");
+const tool = fakeProgram('ipmitool', "console.log('Chassis Power is off');");
 
 beforeAll(() => {
   makeSpaces([here, there]);
@@ -29,7 +29,7 @@ beforeAll(() => {
 });
 afterAll(() => {
   tool.remove();
-  removeSpaces([here, there]);
+  removeNamespaces([here, there]);
   rmSync(directory, { recursive: true });
 });
 
@@ -37,7 +37,7 @@ function power(...args: readonly string[]): { readonly stdout: string; readonly 
   return spawnSync('ip', ['netns', 'exec', here, command, '-C', directory, 'power', ...args], { encoding: 'utf8', timeout: 30_000 });
 }
 
-it('wakes a node: the packet reaches its card as a broadcast to UDP port 9', async () => {
+it('wakes a node by a broadcast to UDP port 9', async () => {
   const dump = spawn('ip', ['netns', 'exec', there, 'tcpdump', '-lxnei', 'eth0', '-c', '1', 'udp', 'port', '9'], { stdio: ['ignore', 'pipe', 'pipe'] });
   let seen = '';
   dump.stdout.setEncoding('utf8').on('data', (text: string) => {
@@ -56,7 +56,7 @@ it('wakes a node: the packet reaches its card as a broadcast to UDP port 9', asy
   expect(bytes).toContain(`ffffffffffff${'525400123456'.repeat(16)}`);
 });
 
-it('wakes every card of a node', () => {
+it('wakes every NIC of a node', () => {
   execFileSync(command, ['-C', directory, 'add-node', '52:54:00:12:34:58,52:54:00:12:34:59']);
   expect(power('on', 'n3').stdout).toBe('n3  wol  told  magic packet to 52:54:00:12:34:58, 52:54:00:12:34:59 on eth1\n');
   execFileSync(command, ['-C', directory, 'node', 'remove', 'n3']);

@@ -1,11 +1,11 @@
-// A private tree on a disk that is really full: what is refused is refused at the write, what was there stays, and the tree goes on when there is room.
+// Tests a private tree on a full disk: writes fail at once, existing data survives, and the tree recovers when space is freed.
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { atOnce } from '../../src/base/steps.ts';
+import { runToCompletion } from '../../src/base/steps.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
 import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
@@ -27,7 +27,7 @@ describe.skipIf(!isRoot)('on a full disk', () => {
   });
 
   function open() {
-    const store = atOnce(PrivateStore.opening(directory, base, client));
+    const store = runToCompletion(PrivateStore.opening(directory, base, client));
     return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => Date.now() }, disk: testDisk() }) };
   }
 
@@ -41,7 +41,7 @@ describe.skipIf(!isRoot)('on a full disk', () => {
     }
   }
 
-  it('nothing is lost and nothing is half there', async () => {
+  it('nothing is lost or partially written', async () => {
     const { tree, store } = open();
     const file = tree.create(tree.root, 'f', { kind: 'file' }, {});
     tree.write(file, 0, Buffer.alloc(100, 'a'));

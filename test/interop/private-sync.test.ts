@@ -1,4 +1,4 @@
-// What is promised to be on disk is: the system calls between a request and its answer, as strace sees them, and what becomes of fsyncs that strace makes fail.
+// Tests durability with strace: the system calls between request and reply, and injected fsync failures.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -61,7 +61,7 @@ describe.skipIf(lacking !== undefined)('a private tree', () => {
     expect(synced(calls, 'commit')).toEqual(['content', 'names']);
   });
 
-  it('tells every COMMIT that waited for a failed fsync, and has clients send again what they still have', () => {
+  it('reports a failed fsync to every waiting COMMIT, and makes clients resend', () => {
     // The first fsync is that of the journal's directory, in which its name is new.
     const { answers } = traced(['create', 'unstable', 'commit+commit', 'unstable', 'commit'], ['fsync:error=EIO:when=2']);
     const [, before, failed, again, after] = answers;
@@ -70,7 +70,7 @@ describe.skipIf(lacking !== undefined)('a private tree', () => {
     expect(after).toMatchObject({ status: nfs.OK, verifier: again?.verifier });
   });
 
-  it('writes its journal anew when fdatasync failed, before it answers', () => {
+  it('rewrites its journal before replying if fdatasync failed', () => {
     const { answers, calls } = traced(['create', 'create'], ['fdatasync:error=EIO:when=1']);
     expect(answers.map(({ status }) => status)).toEqual([nfs.OK, nfs.OK]);
     expect(calls.some((call) => /fsync\(\d+<[^>]*journal\.new>/.test(call))).toBe(true);

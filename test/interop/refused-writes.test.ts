@@ -28,7 +28,7 @@ const orders: readonly (readonly string[])[] = [
 ];
 
 /** All names below the farm and the text of farm.yaml. */
-function shape(): readonly string[] {
+function farmSnapshot(): readonly string[] {
   return [
     ...readdirSync(directory, { recursive: true, encoding: 'utf8' })
       .filter((name) => !name.includes('ssh-host-keys'))
@@ -39,11 +39,11 @@ function shape(): readonly string[] {
 
 /** `words` of farm where `setup` has been done in a mount namespace of its own, through `as`. */
 function refused(setup: string, as: readonly string[], words: readonly string[]): string {
-  const before = shape();
+  const before = farmSnapshot();
   const given = ['-m', 'sh', '-c', `mount --make-rprivate / && ${setup} && exec "$@"`, 'sh', ...as, command, '-C', directory, ...words];
   const { stderr, stdout, status } = spawnSync('unshare', given, { encoding: 'utf8', timeout: 30_000 });
   expect({ status, stdout }).toEqual({ status: 2, stdout: '' });
-  expect(shape()).toEqual(before);
+  expect(farmSnapshot()).toEqual(before);
   expect(stderr).not.toMatch(/^ +at /m);
   expect(stderr.length).toBeLessThan(400);
   return stderr.trim();
@@ -54,7 +54,7 @@ describe.each(orders.map((words) => [words.join(' ').replaceAll(directory, 'LAB'
     expect(refused(`mount --bind ${directory} ${directory} && mount -o remount,bind,ro ${directory}`, [], words)).toMatch(/^farm: .*read-only/is);
   });
 
-  it('is refused to a user whom the farm is not', () => {
+  it('is refused to a user who does not own the farm', () => {
     expect(refused('true', ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'], words)).toMatch(
       /^farm: .*(permission|not allowed|may not|EACCES)/is,
     );
@@ -68,7 +68,7 @@ it.each([
   // There is room for half of the text.
   ['nearly full', 4096, hundred],
   ['full', 0, ['node', 'set', 'all', 'kernel_args=[quiet]']],
-] as const)('a %s disk (%i bytes left) leaves farm.yaml as it was, and nothing beside it', (_how, left, words) => {
+] as const)('a %s disk (%i bytes left) leaves farm.yaml unchanged and no temporary file', (_how, left, words) => {
   const script = `mount --make-rprivate / && mount -t tmpfs -o size=256k none /mnt && cp -a "$1"/. /mnt && shift
 ls -A /mnt > /dev/shm/$$.before; cp /mnt/farm.yaml /dev/shm/$$.yaml
 cat /dev/zero > /mnt/fill 2> /dev/null; truncate -s -${left} /mnt/fill

@@ -39,7 +39,7 @@ it('two add-node of 200 each at the same time lose nothing, and neither is refus
   expect(new Set(nodes.map(({ id }) => id)).size).toBe(400);
 });
 
-it('a person who saves farm.yaml in the same moment loses nothing either', async () => {
+it('a concurrent manual edit of farm.yaml is not lost', async () => {
   const adding = run('add-node', ...macs(0, 50));
   const comment = '# the switch is in room 7\n';
   const text = readFileSync(config, 'utf8');
@@ -74,7 +74,7 @@ describe('the lock of farm.yaml', () => {
     expect(readlinkSync(`${config}.lock`)).toBe(holder);
   });
 
-  it('lets no change be lost when several processes find it left behind', async () => {
+  it('loses no change when several processes find it stale', async () => {
     const counter = join(directory, 'counter');
     writeFileSync(counter, '0');
     // After every change each process leaves a lock behind, which all others want to take over.

@@ -1,4 +1,4 @@
-// farm serve and its DHCP as somebody new uses them: farm.yaml edited by hand, other people's clients, relay and server, and what goes wrong on real wires.
+// End-to-end DHCP tests of farm serve: hand-edited farm.yaml, third-party clients, relay and server, and network failures.
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -9,13 +9,13 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { readGolden } from '../support/dhcp-goldens.ts';
 import { command, farm } from '../support/farm-under-test.ts';
 import { killDhclient, startDhclient } from './dhclient.ts';
-import { ip, makeSpaces, removeSpaces } from './namespaces.ts';
+import { ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 const programs = ['ip', 'udhcpc', 'dhclient', 'dhcrelay', 'dnsmasq'];
 const lacking = process.getuid?.() !== 0 ? 'root is needed' : programs.find((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0);
 if (lacking !== undefined && process.env['CI'] !== undefined) throw new Error(`the DHCP tests of farm serve cannot run: ${lacking}`);
 
-/** Namespaces carry this process's number, so that runs side by side do not meet. */
+/** Namespace names include the pid so that concurrent runs do not collide. */
 const tag = `fd${process.pid % 10_000}`;
 const spaces = { server: `${tag}s`, a: `${tag}a`, b: `${tag}b`, router: `${tag}r`, far: `${tag}f` } as const;
 type Space = keyof typeof spaces;
@@ -30,7 +30,7 @@ interface Line {
   readonly [field: string]: unknown;
 }
 
-/** A farm that is served: what its log says. */
+/** A running farm serve and its log. */
 class Served {
   readonly directory: string;
   readonly lines: Line[] = [];
@@ -68,7 +68,7 @@ class Served {
     }
   }
 
-  /** Edits farm.yaml as a person does, and waits until the server has said what it thinks of it. */
+  /** Edits farm.yaml and waits for the server to log the result. */
   async edit(change: (text: string) => string, said = 'config.loaded'): Promise<Line> {
     const from = this.lines.length;
     const path = join(this.directory, 'farm.yaml');
@@ -106,14 +106,14 @@ function newFarm(main: readonly string[], rest = 'nodes: {}'): string {
 
 const leased = ['unknown: lease', 'dynamic: 10.11.0.200-10.11.0.202'];
 
-/** All that a program in a namespace says; whether it succeeds is in what it says. */
+/** Returns the output of a program in a namespace, even if it fails. */
 function inside(space: Space, program: string, ...args: readonly string[]): string {
   const env = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' };
   const { stdout, stderr } = spawnSync('ip', ['netns', 'exec', spaces[space], program, ...args], { encoding: 'utf8', timeout: 20_000, env });
   return `${stdout}${stderr}`;
 }
 
-/** What busybox's client is told, by the names that its script has for it; empty without a lease. */
+/** Returns udhcpc's script variables; empty without a lease. */
 function udhcpc(space: Space, ...args: readonly string[]): Readonly<Record<string, string>> {
   const said = inside(space, 'udhcpc', '-i', 'eth0', '-f', '-q', '-n', '-t', '4', '-T', '1', '-s', join(folder, 'print'), ...args);
   return Object.fromEntries([...said.matchAll(/^bound (\w+)=(.*)$/gm)].map(([, name = '', value = '']) => [name, value]));
@@ -130,7 +130,7 @@ async function dhclient(space: Space, definitions: string, asked: string): Promi
   return readFileSync(path('leases'), 'utf8');
 }
 
-/** Sends a datagram of a real ROM with another card's address, and gives the replies that come within a second. */
+/** Sends a captured ROM datagram with another MAC address, and returns the replies within a second. */
 function rom(space: Space, capture: string, mac: string, port = 67, to = '255.255.255.255'): readonly { from: string; address: string; file: string }[] {
   const datagram = readGolden(capture).find(({ toPort, payload }) => toPort === port && payload[0] === 1);
   return JSON.parse(inside(space, process.execPath, sender, datagram?.payload.toString('hex') ?? '', mac, String(port), to));
@@ -212,11 +212,11 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
   });
 
   afterAll(() => {
-    removeSpaces(Object.values(spaces));
+    removeNamespaces(Object.values(spaces));
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it('leases what nobody uses, until the range is full, and keeps the leases when it is killed', async () => {
+  it('leases free addresses until the range is full, and keeps the leases across a kill', async () => {
     const directory = newFarm(leased);
     ip('-n', spaces.router, 'addr', 'add', '10.11.0.200/24', 'dev', 'r0');
     try {
@@ -287,12 +287,12 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     const pool = ['-F', '10.11.0.160,10.11.0.160,1h', `--dhcp-leasefile=${join(folder, 'dnsmasq2')}`];
     await other('router', 'sockets bound', 'dnsmasq', '-d', '-p', '0', '-i', 'r0', '--bind-interfaces', '--no-ping', '--conf-file=/dev/null', ...pool);
     const server = await serve(directory);
-    // Whoever is quicker: this client takes no offer of ours.
+    // The client rejects our offers, whichever server is faster.
     expect(await dhclient('a', 'reject 10.11.0.1;', 'subnet-mask')).toContain('fixed-address 10.11.0.160;');
     expect(await server.heard('dhcp.other-server', { mac: macs.a })).toMatchObject({ otherServer: '10.11.0.2', address: '10.11.0.160' });
   });
 
-  it('serves a network behind a relay: a node by its card, by its port, and the range of that network', async () => {
+  it('serves a relayed network: nodes by MAC address and by port, and the dynamic range', async () => {
     const far = ['  far:', '    via: main', '    address: 10.12.0.0/24', '    dynamic: 10.12.0.100-10.12.0.110', '    router: 10.12.0.1', '    unknown: lease'];
     const directory = newFarm([]);
     const server = await serve(directory);
@@ -306,7 +306,7 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     expect(udhcpc('far')['ip']).toBe('10.12.0.33');
   });
 
-  it('knows nodes by client id and GUID, and shows them with the card that they asked with', async () => {
+  it('identifies nodes by client id and GUID, and shows the NIC they used', async () => {
     const nodes =
       'nodes:\n  n1: { id: 1, client_id: "text:one", ip: 10.11.0.11 }\n  n2: { id: 2, uuid: "4c4c4544-0035-3010-8054-b4c04f4e4431", ip: 10.11.0.12 }';
     const directory = newFarm(leased, nodes);
@@ -343,12 +343,12 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     expect(udhcpc('a', '-O', 'ntpsrv')).toMatchObject({ ip: '10.11.0.30', ntpsrv: '10.11.0.6' });
   });
 
-  it('says that DHCP which was off begins with a restart', async () => {
+  it('reports that enabling DHCP needs a restart', async () => {
     const server = await serve(newFarm(['dhcp: off']));
     expect(await server.edit((text) => text.replace('dhcp: off', 'dhcp: full'), 'config.restart')).toMatchObject({ remedy: 'restart farm serve' });
   });
 
-  it('hears its card again that went down, and one that was taken away and made anew', async () => {
+  it('recovers after its interface goes down or is recreated', async () => {
     const server = await serve(newFarm(leased));
     const before = udhcpc('a')['ip'];
     expect(before).toMatch(/^10\.11\.0\.20\d$/);
@@ -364,7 +364,7 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     expect(udhcpc('a')['ip']).toBe(before);
   });
 
-  it('says in a sentence that the card is not there, and that perl is not', () => {
+  it('reports a missing interface and missing perl', () => {
     const directory = newFarm([]);
     const path = join(directory, 'farm.yaml');
     const run = (env: NodeJS.ProcessEnv) =>

@@ -1,4 +1,4 @@
-// farm serve as a user runs it, in a network namespace of its own, asked by udhcpc and libnfs as two nodes and a stranger.
+// Tests farm serve in a network namespace, with udhcpc and libnfs acting as two nodes and an unknown machine.
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { on, once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ const lacking =
   process.getuid?.() !== 0 ? 'root is needed' : ['nfs-cat', 'udhcpc', 'ip'].find((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0);
 if (lacking !== undefined && process.env['CI'] !== undefined) throw new Error(`the serve tests cannot run: ${lacking}`);
 
-/** Namespaces and links carry this process's number, so that runs side by side do not meet. */
+/** Namespace and link names include the pid so that concurrent runs do not collide. */
 const unique = String(process.pid % 10_000);
 const spaces = { server: `fs${unique}`, n1: `fa${unique}`, n2: `fb${unique}`, stranger: `fc${unique}` };
 const addresses = { n1: '10.11.0.11', n2: '10.11.0.12', stranger: '10.11.0.77' } as const;
@@ -144,7 +144,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
   });
 
-  it('gives a node its address by DHCP, and a stranger none', () => {
+  it('gives a DHCP address to a node, but not to an unknown machine', () => {
     expect(inside('n1', 'sh', '-c', 'udhcpc -i eth0 -n -q -t 3 -T 1 -s /bin/true 2>&1')).toContain(`lease of ${addresses.n1} obtained`);
     expect(() => inside('stranger', 'udhcpc', '-i', 'eth0', '-n', '-q', '-t', '2', '-T', '1', '-s', '/bin/true')).toThrow();
     const status = JSON.parse(farm(directory, 'status', '--json'));
@@ -184,7 +184,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     expect(inside('n1', 'nfs-cat', url('/root/note'))).toBe('of n1\n');
   });
 
-  it('tells beside the running server which file a node gets and why, by its exit status too', () => {
+  it('explains which file a node gets while the server runs, also by exit status', () => {
     const explain = (...args: readonly string[]) => spawnSync(process.execPath, [command, '-C', directory, 'explain', ...args], { encoding: 'utf8' });
     const hostname = explain('n2', '/etc/hostname');
     expect(hostname.stdout).toMatch(/^n2 gets \/etc\/hostname from the overlays: etc\/hostname\$\$HOST=n2\$\$/);
@@ -254,9 +254,9 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     writeFileSync(join(etc, 'issue/line'), 'no place\n');
     writeFileSync(join(etc, 'motd'), 'hello\n');
     await restart();
-    const complaint = 'etc/issue/line has no place in image debian-13: /etc/issue is no directory';
-    expect(farm(directory, 'status')).toContain(complaint);
-    expect(doctor()).toContain(complaint);
+    const errorText = 'etc/issue/line has no place in image debian-13: /etc/issue is no directory';
+    expect(farm(directory, 'status')).toContain(errorText);
+    expect(doctor()).toContain(errorText);
     expect(['issue', 'motd'].map((name) => inside('n1', 'nfs-cat', url(`/etc/${name}`)))).toEqual(['image\n', 'hello\n']);
     rmSync(etc, { recursive: true });
   });
@@ -276,12 +276,12 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     expect(inside('n1', 'nfs-cat', url('/etc/hostname'))).toBe('n1\n');
   });
 
-  it('answers a command with the farm that the command before it has changed', () => {
+  it('lets a command see the changes of the previous one', () => {
     farm(directory, 'add-node', '52:54:00:11:00:99', '--name', 'newest');
     expect(farm(directory, 'status')).toContain('newest');
   });
 
-  it('is one for a farm: a second one is refused with a sentence', () => {
+  it('refuses a second server for the same farm', () => {
     const second = spawnSync('ip', ['netns', 'exec', spaces.server, process.execPath, command, '-C', directory, 'serve'], {
       encoding: 'utf8',
       timeout: 20_000,
@@ -290,7 +290,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     expect(second.stderr).toMatch(/^farm: this farm is served already: another server listens at .*control\.sock\n {2}\S/);
   });
 
-  it('says in one sentence which port is taken, and how to find by whom', () => {
+  it('reports a port in use, and how to find its owner', () => {
     const other = mkdtempSync(join(tmpdir(), 'farm-other-'));
     execFileSync(process.execPath, [command, 'init', other, '--name', 'other', '--interface', 'farm0', '--address', '10.11.0.1/24']);
     const second = spawnSync('ip', ['netns', 'exec', spaces.server, process.execPath, command, '-C', other, 'serve'], { encoding: 'utf8', timeout: 20_000 });

@@ -19,9 +19,9 @@ import { handleKey } from '../../src/farm/published/values.ts';
 import { openFarmLocks } from '../../src/farm/roots/locks.ts';
 import { NodeViews } from '../../src/farm/roots/views.ts';
 import { formatMtree, type ManifestEntry } from '../../src/image/formats/mtree.ts';
-import { FileHandles, fieldsOf } from '../../src/nfs/handles.ts';
+import { FileHandles, handleFieldsOf } from '../../src/nfs/handles.ts';
 import { whenReady } from '../../src/nfs/not-ready.ts';
-import { makeSpaces, removeSpaces } from './namespaces.ts';
+import { makeSpaces, removeNamespaces } from './namespaces.ts';
 
 const top = fileURLToPath(new URL('../..', import.meta.url));
 const command = join(top, 'bin', 'farm');
@@ -46,8 +46,8 @@ function inside(space: Client, program: string, ...args: readonly string[]): str
   return execFileSync('ip', ['netns', 'exec', spaces[space], program, ...args], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'], timeout: 20_000 });
 }
 
-/** What a program that failed has said; some of libnfs' say it on stdout. */
-function complaint(space: Client, program: string, ...args: readonly string[]): string {
+/** Returns a failed program's output; some libnfs tools print errors to stdout. */
+function failureOutput(space: Client, program: string, ...args: readonly string[]): string {
   const { status, stdout, stderr } = spawnSync('ip', ['netns', 'exec', spaces[space], program, ...args], { encoding: 'utf8', timeout: 20_000 });
   if (status === 0) throw new Error(`${program} ${args.join(' ')} did not fail`);
   return stdout + stderr;
@@ -129,11 +129,11 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
 
   afterAll(() => {
     server?.kill('SIGKILL');
-    removeSpaces(Object.values(spaces));
+    removeNamespaces(Object.values(spaces));
     if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
   });
 
-  it('are told to nodes that have them', () => {
+  it('are announced to the nodes that have them', () => {
     expect(
       inside('n1', 'showmount', '--no-headers', '-e', '10.11.0.1')
         .split('\n')
@@ -142,7 +142,7 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     expect(inside('n3', 'showmount', '--no-headers', '-e', '10.11.0.1')).not.toContain('/srv/data');
   });
 
-  it('begin as the image has them, once', async () => {
+  it('are initialised from the image, once', async () => {
     expect(existsSync(join(directory, 'shared'))).toBe(false);
     expect(inside('n1', 'nfs-cat', url('/home/guest/readme'))).toBe('image\n');
     expect(inside('n1', 'nfs-ls', url('/home'))).toMatch(/^drwx------ +2 +1000 +1000 +\d+ guest$/m);
@@ -166,7 +166,7 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     expect(inside('n2', 'nfs-ls', url('/home/guest'))).not.toContain('link');
   });
 
-  it('are one tree: what a node writes, or somebody on the server, the others have at once', () => {
+  it('show writes from any node or the server at once', () => {
     put('n1', '/home/letter', 'from n1\n');
     expect(inside('n2', 'nfs-cat', url('/home/letter'))).toBe('from n1\n');
     put('n2', '/home/answer', 'from n2\n');
@@ -176,9 +176,9 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     expect(inside('n1', 'nfs-cat', url('/home/letter'))).toBe('from the server\n');
   });
 
-  it('take root for nobody unless the profile says otherwise', () => {
+  it('squash root unless the profile says otherwise', () => {
     const note = join(directory, 'note');
-    expect(complaint('n1', 'nfs-cp', note, url('/srv/data/note'))).toMatch(/ACCES/);
+    expect(failureOutput('n1', 'nfs-cp', note, url('/srv/data/note'))).toMatch(/ACCES/);
     chmodSync(join(directory, 'shared', 'srv', 'data'), 0o1777);
     put('n1', '/srv/data/note', 'as root\n');
     put('n1', '/srv/data/own', 'as 1000\n', '&uid=1000&gid=1000');
@@ -187,7 +187,7 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     expect(statSync(join(directory, 'shared', 'home', 'letter')).uid).toBe(0);
   });
 
-  it('are, for checkpoints of jobs, one that every node has without a word in farm.yaml, root as root, and that is not listed', () => {
+  it('include an implicit, unlisted checkpoint path without root squashing', () => {
     const path = '/var/lib/farm/checkpoints';
     put('n1', `${path}/kept`, 'pages\n');
     expect(inside('n3', 'nfs-cat', url(`${path}/kept`))).toBe('pages\n');
@@ -196,14 +196,14 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
   });
 
   it('are read-only where the profile says so, the same path for one profile and not for another', () => {
-    expect(complaint('n1', 'nfs-cp', join(directory, 'note'), url('/opt/note'))).toMatch(/ROFS/);
-    expect(complaint('n3', 'nfs-cp', join(directory, 'note'), url('/home/note'))).toMatch(/ROFS/);
+    expect(failureOutput('n1', 'nfs-cp', join(directory, 'note'), url('/opt/note'))).toMatch(/ROFS/);
+    expect(failureOutput('n3', 'nfs-cp', join(directory, 'note'), url('/home/note'))).toMatch(/ROFS/);
     // Everybody on n3 is user 1000 there.
     expect(inside('n3', 'nfs-cat', url('/home/guest/readme', '&uid=7&gid=7'))).toBe('image\n');
-    expect(complaint('n1', 'nfs-cat', url('/home/guest/readme', '&uid=7&gid=7'))).toMatch(/ACCES/);
+    expect(failureOutput('n1', 'nfs-cat', url('/home/guest/readme', '&uid=7&gid=7'))).toMatch(/ACCES/);
   });
 
-  it('are as each node has them where the profile says that names have tags', () => {
+  it('resolve tagged names per node if the profile enables tags', () => {
     expect(inside('n1', 'nfs-ls', url('/srv/old'))).not.toContain('motd');
     for (const name of ['motd$$HOST=n1$$', 'motd$$CLIENT$$']) writeFileSync(join(directory, 'shared', 'srv', 'old', name), `${name}\n`);
     for (const name of ['motd$$HOST=n1$$', 'motd$$CLIENT$$']) writeFileSync(join(directory, 'shared', 'home', name), 'plain\n');
@@ -213,9 +213,9 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     expect(inside('n1', 'nfs-ls', url('/home'))).toContain('motd$$HOST=n1$$');
   });
 
-  it('are nothing to nodes of other profiles, neither by path nor by a handle that they have seen', async () => {
-    expect(complaint('n3', 'nfs-ls', url('/srv/data'))).toMatch(/NOENT|ACCES/);
-    // From here on the farm is ours: its journals have one writer.
+  it('are inaccessible to nodes of other profiles, by path or by handle', async () => {
+    expect(failureOutput('n3', 'nfs-ls', url('/srv/data'))).toMatch(/NOENT|ACCES/);
+    // Stop the server, since the journals allow only one writer.
     server.kill('SIGKILL');
     await once(server, 'exit');
     const live = new LiveFarm({ directory, builtinOverlay: join(top, 'templates', 'root'), programFiles: [], log: () => {} });
@@ -240,7 +240,7 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     const locks = openFarmLocks(live, live.key, views, (_level, event, fields) => void events.push(`${event} ${fields?.['client']} ${fields?.['why']}`));
     const { tree } = (await whenReady(() => views.mount(ipv4(addresses.n1), '/home', 700))) ?? {};
     if (tree === undefined) throw new Error('/home is not shared');
-    const handle = new FileHandles(handleKey(live.key)).encode(fieldsOf(sharedOwner('/home'), tree, tree.lookup(tree.root, 'letter')));
+    const handle = new FileHandles(handleKey(live.key)).encode(handleFieldsOf(sharedOwner('/home'), tree, tree.lookup(tree.root, 'letter')));
     const lock = { caller: '', handle, ownerHandle: Buffer.alloc(0), svid: 1, offset: 0n, length: 0n };
     const credential = { flavor: 'unix', machine: '', uid: 0, gid: 0, gids: [] } as const;
     const tries = (client: Client) => {

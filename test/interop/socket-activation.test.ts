@@ -1,4 +1,4 @@
-// farm unit --sockets: with what these units have systemd open and pass, a server without the right to open any of it serves a node.
+// Tests farm unit --sockets: an unprivileged server serves a node with sockets passed by systemd.
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { makeImage } from '../support/made-image.ts';
-import { inside, ip, makeSpaces, removeSpaces } from './namespaces.ts';
+import { inside, ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 const command = join(fileURLToPath(new URL('../..', import.meta.url)), 'bin', 'farm');
 const top = mkdtempSync(join(tmpdir(), 'farm-sockets-'));
@@ -19,7 +19,7 @@ const unique = process.pid % 10_000;
 const [host, node] = [`hps${unique}`, `hpn${unique}`];
 const mac = '52:54:00:11:00:01';
 
-/** Nobody's number; root's, without any of its rights, where a checkout is closed to all but root. */
+/** An unused uid, or root without privileges if only root can read the checkout. */
 const user = isOpenToAll(command) ? 64_123 : 0;
 
 function isOpenToAll(path: string): boolean {
@@ -68,7 +68,7 @@ interface Served {
   readonly errors: string;
 }
 
-/** The command line of a server with the rights that the unit gives. */
+/** Returns a server command line with the unit's capabilities. */
 function limited(): readonly string[] {
   const [, names = ''] = /^AmbientCapabilities=(.*)$/m.exec(readFileSync(join(units, 'farm.service'), 'utf8')) ?? [];
   const list = names
@@ -79,7 +79,7 @@ function limited(): readonly string[] {
   return ['setpriv', ...rights, '--no-new-privs', process.execPath, command, '-C', directory, 'serve'];
 }
 
-/** `farm serve` with the rights that the unit gives, until it is ready or has ended. */
+/** Runs `farm serve` with the unit's capabilities until it is ready or exits. */
 async function serve(sockets: readonly string[], ...options: readonly string[]): Promise<Served> {
   const server = [...limited(), '--log-format', 'json', ...options];
   const child = spawn('ip', ['netns', 'exec', host, 'perl', '-e', asSystemd, '--', ...sockets, '--', ...server], { stdio: ['ignore', 'pipe', 'pipe'] });
@@ -128,7 +128,7 @@ beforeAll(async () => {
   ip('-n', node, 'addr', 'add', '10.11.0.10/24', 'dev', 'eth0');
 });
 afterAll(() => {
-  removeSpaces([host, node]);
+  removeNamespaces([host, node]);
   rmSync(top, { recursive: true });
 });
 
@@ -137,7 +137,7 @@ describe('farm unit --sockets', () => {
     const paths = readdirSync(units).map((name) => join(units, name));
     expect(paths.length).toBe(5);
     const { stdout, stderr, status } = spawnSync('systemd-analyze', ['verify', ...paths], { encoding: 'utf8' });
-    // Of the units of this machine, which it reads too, others may be wrong.
+    // Ignore errors in this machine's other units.
     const said = `${stdout}${stderr}`.split('\n').filter((line) => line.includes(units));
     expect({ said, status }).toEqual({ said: [], status: 0 });
     const wrong = join(units, 'farm-portmap.socket');
@@ -147,7 +147,7 @@ describe('farm unit --sockets', () => {
     writeFileSync(wrong, text);
   });
 
-  it('without the sockets the server has not the rights for its ports', async () => {
+  it('without the sockets the server cannot bind its ports', async () => {
     const served = await serve([]);
     expect(served.ready).toBe(false);
     expect(served.errors).toMatch(/UDP port 67 on eth1 may not be opened by this user/);
@@ -188,7 +188,7 @@ describe('farm unit --sockets', () => {
     }
   });
 
-  it('and shared paths, whose files belong to whom the nodes say', async () => {
+  it('shared paths work, with the owners that nodes set', async () => {
     const config = join(directory, 'farm.yaml');
     const before = readFileSync(config, 'utf8');
     writeFileSync(config, before.replace(/^ {2}default:$/m, '  default:\n    shared: [/home]'));
@@ -229,7 +229,7 @@ describe('farm unit --sockets', () => {
     }
   });
 
-  it('says which sockets nobody wants', async () => {
+  it('reports unused sockets', async () => {
     const served = await serve(listed(), '--only', 'http');
     try {
       const told = served.lines.find(({ event }) => event === 'serve.sockets-untaken');

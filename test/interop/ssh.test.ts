@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { makeImage } from '../support/made-image.ts';
-import { ip, makeSpaces, removeSpaces } from './namespaces.ts';
+import { ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 const command = fileURLToPath(new URL('../../bin/farm', import.meta.url));
 const top = mkdtempSync(join(tmpdir(), 'farm-sshd-'));
@@ -61,7 +61,7 @@ beforeAll(async () => {
 afterAll(async () => {
   const running = servers.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
   await Promise.all(running.map((server) => server.kill('SIGTERM') && once(server, 'exit')));
-  removeSpaces([space]);
+  removeNamespaces([space]);
   rmSync(top, { recursive: true });
 });
 
@@ -117,7 +117,7 @@ describe('farm cp', () => {
     ['absent bin n1:', 'there is no absent\nbin is a directory, which needs -r'],
     ['n1:a config', 'config is no directory'],
     ['config n9:', 'no node n9'],
-  ])('refuses %s', (words, complaint) => {
-    expect(farm('cp', ...words.split(' '))).toMatchObject({ status: 2, stderr: expect.stringContaining(complaint) });
+  ])('refuses %s', (words, errorText) => {
+    expect(farm('cp', ...words.split(' '))).toMatchObject({ status: 2, stderr: expect.stringContaining(errorText) });
   });
 });

@@ -23,7 +23,7 @@ async function next(lines: Interface): Promise<string> {
   return line ?? '';
 }
 
-it('tells what changes until it is ended', async () => {
+it('prints changes until stopped', async () => {
   const watch = spawn(command, ['-C', directory, 'status', '--watch', '--json'], { stdio: ['ignore', 'pipe', 'pipe'] });
   const ended = once(watch, 'exit');
   try {

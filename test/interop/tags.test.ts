@@ -1,6 +1,4 @@
-// One tagged directory under the real unfs3 (`unfsd -c`) and under us, read by libnfs' tools from several addresses: the same contents where tags(7) and
-// docs/reference/tags.md agree, and what each does where they do not. No Debian has unfs3: where there is none, what it said is in the golden file.
-// scripts/unfsd.sh makes it; with UPDATE_GOLDEN=1 what it says is written down.
+// Compares tagged names under unfs3 (`unfsd -c`) and farm, where tags(7) and docs/reference/tags.md agree and where they differ. Debian lacks unfs3, so its results are in a golden file; build it with scripts/unfsd.sh and record with UPDATE_GOLDEN=1.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -9,7 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it, test } from 'vitest';
-import { bundle, ip, makeSpaces, removeSpaces } from './namespaces.ts';
+import { bundle, ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 const ours = fileURLToPath(new URL('../../.farm/peers/unfsd', import.meta.url));
 const unfsd = process.env['UNFSD'] ?? ours;
@@ -23,14 +21,14 @@ if (lacking !== undefined && process.env['CI'] !== undefined) throw new Error(`t
 
 const recorded: Record<string, unknown> = existsSync(golden) ? JSON.parse(readFileSync(golden, 'utf8')) : {};
 
-/** What unfs3 says to one question: by itself, or from what was written down. */
+/** Returns unfs3's result for a query, live or recorded. */
 async function ofUnfs3<Value>(question: string, ask: () => Value | Promise<Value>): Promise<Value> {
   if (isThere) recorded[question] = await ask();
   if (!(question in recorded)) throw new Error(`it was never written down what unfs3 says to: ${question}`);
   return recorded[question] as Value;
 }
 
-/** Namespaces and links carry this process's number, so that runs side by side do not meet. */
+/** Namespace and link names include the pid so that concurrent runs do not collide. */
 const unique = String(process.pid % 10_000);
 const server = `ft${unique}s`;
 const nodes = {
@@ -43,7 +41,7 @@ type Client = keyof typeof nodes;
 const names = Object.keys(nodes) as readonly Client[];
 const hostsOfServer = join('/etc/netns', server);
 
-/** Of each file that a client looks for, what the tags of the directory say: a file's content is its stored name. */
+/** Stored names by requested name. Each file contains its stored name. */
 const tree: Readonly<Record<string, readonly string[]>> = {
   plain: ['plain'],
   address: ['address', 'address$$IP=10.77.1.11$$', 'address$$IP=10.77.2.13$$'],
@@ -167,7 +165,7 @@ describe.skipIf(lacking !== undefined)(`tags beside unfs3${lacking === undefined
   afterAll(() => {
     if (isThere && process.env['UPDATE_GOLDEN'] !== undefined) writeFileSync(golden, `${JSON.stringify(recorded, undefined, 2)}\n`);
     for (const child of served) child.kill();
-    removeSpaces([server, ...names.map((name) => nodes[name].space)]);
+    removeNamespaces([server, ...names.map((name) => nodes[name].space)]);
     rmSync(hostsOfServer, { recursive: true, force: true });
     if (top !== undefined) rmSync(top, { recursive: true, force: true });
   });
@@ -179,7 +177,7 @@ describe.skipIf(lacking !== undefined)(`tags beside unfs3${lacking === undefined
     expect(Object.values(got).filter(({ unfs3 }) => !unfs3.startsWith('failed')).length).toBeGreaterThan(8);
   });
 
-  it('what they get is what the table of the order says', async () => {
+  it('results follow the documented precedence', async () => {
     expect(await cat('unfs3', 'n1', 'ip_host')).toBe('ip_host$$IP=10.77.1.11$$');
     expect(await cat('unfs3', 'n12', 'ip_host')).toBe('ip_host$$HOST=n12$$');
     expect(await cat('unfs3', 'n1', 'always')).toBe('failed: NFS3ERR_NOENT');
@@ -224,7 +222,7 @@ describe.skipIf(lacking !== undefined)(`tags beside unfs3${lacking === undefined
     expect(made).not.toContain('there$$IP=10.77.1.11$$');
   });
 
-  it('listings show stored names there, and plain names here', async () => {
+  it('unfs3 lists stored names, and farm plain names', async () => {
     const list = async (which: Server) =>
       (await inside(nodes.n1.space, 'nfs-ls', url(which, '')))
         .trim()

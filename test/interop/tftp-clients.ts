@@ -1,4 +1,4 @@
-// Other people's TFTP clients, and how they are run: for tftp.test.ts and tftp-loss.test.ts.
+// Third-party TFTP clients for tftp.test.ts and tftp-loss.test.ts.
 import { execFile, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -57,15 +57,15 @@ export const uploaders: readonly (readonly [string, Uploader])[] = [
   ['busybox, blksize 1428', { program: 'busybox', args: (from, name, at) => ['tftp', '-p', '-b', '1428', '-l', from, '-r', name, '127.0.0.1', `${at}`] }],
 ];
 
-/** Skips with a reason where a program is missing, and fails there if this is CI, where nothing may be missing. */
-export function tryWith(program: string, name: string, body: () => Promise<void>): void {
+/** Skips the test if the program is missing, or fails it in CI. */
+export function testRequiring(program: string, name: string, body: () => Promise<void>): void {
   const isMissing = spawnSync('sh', ['-c', `command -v ${program}`]).status !== 0;
   if (isMissing && process.env['CI'] !== undefined) throw new Error(`${name}: needs ${program}`);
   test.skipIf(isMissing)(isMissing ? `${name} (needs ${program})` : name, body);
 }
 
-/** Runs to the end; its exit status and all that it printed. */
-export function runs(program: string, args: readonly string[]): Promise<{ readonly status: number; readonly text: string }> {
+/** Runs a program and returns its exit status and output. */
+export function runClient(program: string, args: readonly string[]): Promise<{ readonly status: number; readonly text: string }> {
   return new Promise((resolve) => {
     execFile(program, [...args], { timeout: 50_000, cwd: tmpdir() }, (error, stdout, stderr) => {
       const status = error === null ? 0 : typeof error.code === 'number' ? error.code : -1;

@@ -1,4 +1,4 @@
-// Other people's TFTP clients against our server on a network that loses and delays packets. They mostly wait, so they do it side by side.
+// Tests third-party TFTP clients under packet loss and delay. They mostly wait, so they run concurrently.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { startTftpServer } from '../../src/tftp/server.ts';
 import { tftpFileBelow } from '../../src/tftp/tftp-files.ts';
 import { lossyUdp } from '../support/lossy-udp.ts';
 import { random } from '../tftp/network.ts';
-import { clients, digest, runs, tryWith, uploaders } from './tftp-clients.ts';
+import { clients, digest, runClient, testRequiring, uploaders } from './tftp-clients.ts';
 
 const place = mkdtempSync(join(tmpdir(), 'farm-tftp-loss-'));
 const root = join(place, 'root');
@@ -22,7 +22,7 @@ beforeAll(() => {
 
 afterAll(() => rmSync(place, { recursive: true }));
 
-/** A server of its own behind such a network, while `use` runs; `area` is where it puts what is written, `logged` settles once it has logged an event. */
+/** Runs `use` with a server behind a lossy network. `area` is the upload directory; `logged` waits for an event. */
 async function onBadNetwork(
   { loss, seed, singlePort }: { readonly loss: number; readonly seed: number; readonly singlePort: boolean },
   use: (at: { readonly port: number; readonly area: string; readonly logged: (event: string) => Promise<void>; readonly lost: () => number }) => Promise<void>,
@@ -67,10 +67,10 @@ describe.concurrent.each([
   for (const [name, client] of clients) {
     // atftp repeats an ACK once and then waits 5 s for silence, so every second loss in a row costs it ten seconds, whatever a server does.
     for (const percent of client.program === 'atftp' ? [0, 1] : [0, 1, 5]) {
-      tryWith(client.program, `${name} gets its file although ${percent} % of all packets are lost and 5 % are late each way`, () =>
+      testRequiring(client.program, `${name} gets its file although ${percent} % of all packets are lost and 5 % are late each way`, () =>
         onBadNetwork({ loss: percent / 100, seed: 11, singlePort }, async ({ port, area, logged, lost }) => {
           const file = percent === 5 ? '100001' : '300001';
-          const { status, text } = await runs(client.program, client.args(file, join(area, 'got'), port));
+          const { status, text } = await runClient(client.program, client.args(file, join(area, 'got'), port));
           expect(status, text).toBe(0);
           expect(digest(join(area, 'got'))).toBe(digest(join(root, file)));
           await logged('tftp.done');
@@ -83,11 +83,11 @@ describe.concurrent.each([
 
 describe.concurrent('a client that writes', { timeout: 240_000 }, () => {
   for (const [name, client] of uploaders.filter(([, { program }]) => program !== 'atftp')) {
-    tryWith(client.program, `${name} does so although 1 % of all packets are lost and 5 % are late each way`, () =>
+    testRequiring(client.program, `${name} does so although 1 % of all packets are lost and 5 % are late each way`, () =>
       onBadNetwork({ loss: 0.01, seed: 12, singlePort: false }, async ({ port, area, logged, lost }) => {
-        // Each lost block costs tftp-hpa twelve seconds: its timer begins anew with every ACK that the server repeats.
+        // Each lost block costs tftp-hpa twelve seconds, because every repeated ACK restarts its timer.
         const file = join(root, client.program === 'tftp' ? '10001' : '30001');
-        const { status, text } = await runs(client.program, client.args(file, 'log', port));
+        const { status, text } = await runClient(client.program, client.args(file, 'log', port));
         expect(status, text).toBe(0);
         await logged('tftp.stored');
         expect(digest(join(area, 'log'))).toBe(digest(file));

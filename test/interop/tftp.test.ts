@@ -1,4 +1,4 @@
-// Other people's TFTP clients against our server, on loopback: atftp (the one with RFC 7440), tftp-hpa, curl, busybox.
+// Tests third-party TFTP clients on loopback: atftp (with RFC 7440), tftp-hpa, curl and busybox.
 import { closeSync, ftruncateSync, mkdirSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import type { Service } from '../../src/base/service.ts';
 import { startTftpServer, type TftpServerOptions } from '../../src/tftp/server.ts';
 import { tftpFileBelow } from '../../src/tftp/tftp-files.ts';
 import { random } from '../tftp/network.ts';
-import { clients, digest, runs, type TftpClient, tryWith, uploaders } from './tftp-clients.ts';
+import { clients, digest, runClient, type TftpClient, testRequiring, uploaders } from './tftp-clients.ts';
 
 const place = mkdtempSync(join(tmpdir(), 'farm-tftp-interop-'));
 const root = join(place, 'root');
@@ -62,7 +62,7 @@ async function fetched(client: TftpClient, file: string, at = port): Promise<voi
   const into = join(place, 'got');
   rmSync(into, { force: true });
   events = [];
-  const { status, text } = await runs(client.program, client.args(file, into, at));
+  const { status, text } = await runClient(client.program, client.args(file, into, at));
   expect(status, text).toBe(0);
   expect(digest(into)).toBe(digest(join(root, file)));
 }
@@ -78,23 +78,23 @@ async function logged(event: string): Promise<Fields> {
 
 describe.each(clients)('%s', (_, client) => {
   for (const file of ['0', '1', '511', '512', '513', '1468', '2936', '700001']) {
-    tryWith(client.program, `fetches ${file} bytes`, async () => {
+    testRequiring(client.program, `fetches ${file} bytes`, async () => {
       await fetched(client, file);
       expect(await logged('tftp.done')).toMatchObject({ file, bytes: Number(file), blksize: client.blksize, window: client.window ?? 1 });
       expect(events.length).toBe(1);
     });
   }
 
-  tryWith(client.program, 'fetches past block 65535', async () => {
+  testRequiring(client.program, 'fetches past block 65535', async () => {
     await fetched(client, 'sparse');
     expect(await logged('tftp.done')).toMatchObject({ bytes: 65_535 * 512 + 1024 });
   });
 
   for (const file of ['missing', 'outside']) {
-    tryWith(client.program, `is told that there is no file ${file}`, async () => {
+    testRequiring(client.program, `is told that there is no file ${file}`, async () => {
       events = [];
-      const { text, status } = await runs(client.program, client.args(file, join(place, 'none'), port));
-      expect(`${text} ${status}`).toMatch(/not found|\b68\b/i); // curl -sS prints its own words and ends with 68
+      const { text, status } = await runClient(client.program, client.args(file, join(place, 'none'), port));
+      expect(`${text} ${status}`).toMatch(/not found|\b68\b/i); // curl -sS prints its own message and exits with 68
       await logged('tftp.missing');
     });
   }
@@ -106,10 +106,10 @@ describe.each(uploaders)('%s writes', (_, client) => {
       ['', () => port],
       [' to a single port', () => singlePort],
     ] as const) {
-      tryWith(client.program, `${file} bytes${how}`, async () => {
+      testRequiring(client.program, `${file} bytes${how}`, async () => {
         rmSync(area, { recursive: true, force: true });
         events = [];
-        const { status, text } = await runs(client.program, client.args(join(root, file), 'log', server()));
+        const { status, text } = await runClient(client.program, client.args(join(root, file), 'log', server()));
         expect(status, text).toBe(0);
         expect(await logged('tftp.stored')).toMatchObject({ file: 'log', bytes: Number(file) });
         expect(digest(join(area, 'log'))).toBe(digest(join(root, file)));
@@ -118,31 +118,31 @@ describe.each(uploaders)('%s writes', (_, client) => {
     }
   }
 
-  tryWith(client.program, 'nothing where a file is already', async () => {
+  testRequiring(client.program, 'nothing where a file is already', async () => {
     rmSync(area, { recursive: true, force: true });
     mkdirSync(area);
     writeFileSync(join(area, 'log'), 'old');
     events = [];
-    const { status, text } = await runs(client.program, client.args(join(root, '512'), 'log', port));
+    const { status, text } = await runClient(client.program, client.args(join(root, '512'), 'log', port));
     expect(`${text} ${status}`).toMatch(/exists|already|\b73\b|error|\b1\b/i);
     await logged('tftp.refused');
     expect(readFileSync(join(area, 'log'), 'utf8')).toBe('old');
   });
 });
 
-tryWith('tftp', 'tftp-hpa in its own default mode, netascii, gets the text back as it was', async () => {
+testRequiring('tftp', 'tftp-hpa in its own default mode, netascii, gets the text back as it was', async () => {
   events = [];
   const into = join(place, 'text');
-  await runs('tftp', ['127.0.0.1', `${port}`, '-c', 'get', 'text', into]);
+  await runClient('tftp', ['127.0.0.1', `${port}`, '-c', 'get', 'text', into]);
   await logged('tftp.done');
   expect(readFileSync(into, 'latin1')).toBe('one\ntwo\r\nthree\rfour');
 });
 
-tryWith('curl', 'sixteen clients at once get their files', async () => {
+testRequiring('curl', 'sixteen clients at once get their files', async () => {
   const [, curl] = clients[5]!;
   const all = await Promise.all(
     Array.from({ length: 16 }, (_, index) =>
-      runs('curl', curl.args('700001', join(place, `got${index}`), port)).then(() => digest(join(place, `got${index}`))),
+      runClient('curl', curl.args('700001', join(place, `got${index}`), port)).then(() => digest(join(place, `got${index}`))),
     ),
   );
   expect(new Set(all)).toEqual(new Set([digest(join(root, '700001'))]));

@@ -1,4 +1,4 @@
-// farm unit: systemd reads the service without complaint, and its capabilities are enough for a server that is not root's.
+// Tests that systemd accepts the unit, and that its capabilities suffice for a non-root server.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, chownSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -7,14 +7,14 @@ import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ip, makeSpaces, removeSpaces } from './namespaces.ts';
+import { ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 const command = join(fileURLToPath(new URL('../..', import.meta.url)), 'bin', 'farm');
 const top = mkdtempSync(join(tmpdir(), 'farm-unit-'));
 chmodSync(top, 0o755);
 const directory = join(top, 'my 50% $farm');
 const space = `hpow${process.pid % 10_000}u`;
-/** Nobody's number; root's, with the same capabilities and no others, where a checkout is closed to all but root. */
+/** An unused uid, or root with the same capabilities if only root can read the checkout. */
 const user = isOpenToAll(command) ? 64_123 : 0;
 const named = user === 0 ? 'root' : 'daemon';
 
@@ -27,10 +27,10 @@ beforeAll(() => {
   makeSpaces([space]);
   ip('-n', space, 'link', 'add', 'eth1', 'type', 'veth', 'peer', 'name', 'eth2');
   ip('-n', space, 'addr', 'add', '10.11.0.1/24', 'dev', 'eth1');
-  for (const card of ['eth1', 'eth2']) ip('-n', space, 'link', 'set', card, 'up');
+  for (const nic of ['eth1', 'eth2']) ip('-n', space, 'link', 'set', nic, 'up');
 });
 afterAll(() => {
-  removeSpaces([space]);
+  removeNamespaces([space]);
   rmSync(top, { recursive: true });
 });
 
@@ -52,7 +52,7 @@ function verify(text: string): { readonly said: string; readonly status: number 
   const path = join(top, 'farm-lab.service');
   writeFileSync(path, text);
   const { stdout, stderr, status } = spawnSync('systemd-analyze', ['verify', path], { encoding: 'utf8' });
-  // Of the units of this machine, which it reads too, others may be wrong.
+  // Ignore errors in this machine's other units.
   const own = `${stdout}${stderr}`.split('\n').filter((line) => line.includes('farm-lab'));
   return { said: own.join('\n'), status };
 }
@@ -62,12 +62,12 @@ describe('farm unit', () => {
     expect(verify(unit(...options))).toEqual({ said: '', status: 0 });
   });
 
-  it('which is no matter of course', () => {
+  it('the check detects an invalid unit', () => {
     expect(verify(unit().replace('ProtectSystem=strict', 'ProtectSystem=stricter')).said).toContain('stricter');
     expect(verify(unit().replace(/^ExecStart=\S+/m, 'ExecStart=/nowhere')).status).not.toBe(0);
   });
 
-  it('has the capabilities that a server needs whose user is not root, who tells systemd when it is ready', async () => {
+  it('has enough capabilities for a non-root server, which notifies systemd when ready', async () => {
     const [, names = ''] = /^AmbientCapabilities=(.*)$/m.exec(unit('--user', named)) ?? [];
     const list = names
       .split(' ')

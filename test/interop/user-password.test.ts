@@ -40,8 +40,8 @@ it('asks twice at a terminal, and shows nothing of what is typed', async () => {
 it.each([
   ['two passwords that differ', ['one\r', 'two\r'], 'the two passwords differ'],
   ['Ctrl-C', ['\x03'], 'no password was given'],
-])('adds nobody after %s', async (_, answers, complaint) => {
-  expect(await atTerminal('add bob', answers)).toEqual({ status: 2, screen: expect.stringContaining(complaint) });
+])('adds nobody after %s', async (_, answers, errorText) => {
+  expect(await atTerminal('add bob', answers)).toEqual({ status: 2, screen: expect.stringContaining(errorText) });
   expect(hashOf('bob')).toBeUndefined();
 });
 

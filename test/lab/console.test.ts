@@ -1,4 +1,4 @@
-// Tests the console of a machine as a person at a terminal uses it.
+// Tests interactive use of a machine's console.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import type { Server, Socket } from 'node:net';
 import { createServer } from 'node:net';
@@ -74,7 +74,7 @@ test('the terminal is restored when the machine ends', async () => {
   expect(raw).toEqual([true, false]);
 });
 
-test('from a pipe every byte is input, and its end leaves', async () => {
+test('piped input is passed unchanged, and EOF detaches', async () => {
   const stdin = terminal(false);
   const session = attachConsole(lab, 'n1', stdin, new PassThrough());
   const serial = await machine;

@@ -11,7 +11,7 @@ const valuesIn = (args: readonly string[]) => (option: string) => args.filter((_
 const network = (name: string) => ({ interface: name, address: { address: ipv4('10.11.0.1'), prefix: 24 } });
 
 describe('a machine of the lab', () => {
-  test('has 512 MiB, one processor and an e1000 with its ROM unless told otherwise', () => {
+  test('defaults to 512 MiB, one CPU and an e1000 with its ROM', () => {
     expect(planMachines([n1])).toEqual([{ ...n1, screen: false, memoryMiB: 512, cpus: 1, card: 'e1000', rom: 'card' }]);
   });
 
@@ -22,9 +22,9 @@ describe('a machine of the lab', () => {
     ['uefi', 'virtio-net-pci', 'card', 'virtio-net-pci', 'card'],
     ['bios', 'virtio-net-pci', undefined, 'virtio-net-pci', 'card'],
     ['bios', undefined, '/tmp/gpxe.rom', 'e1000', '/tmp/gpxe.rom'],
-  ] as const)('of %s, asked for card %s and ROM %s, has %s and %s', (firmware, askedCard, askedRom, card, rom) => {
-    const asked = { ...(askedCard === undefined ? {} : { card: askedCard }), ...(askedRom === undefined ? {} : { rom: askedRom }) };
-    expect(planMachines([{ ...n1, firmware, ...asked }])).toMatchObject([{ card, rom }]);
+  ] as const)('of %s, given NIC %s and ROM %s, has %s and %s', (firmware, askedNic, askedRom, nic, rom) => {
+    const asked = { ...(askedNic === undefined ? {} : { card: askedNic }), ...(askedRom === undefined ? {} : { rom: askedRom }) };
+    expect(planMachines([{ ...n1, firmware, ...asked }])).toMatchObject([{ card: nic, rom }]);
   });
 
   test.each([
@@ -51,7 +51,7 @@ describe('a machine of the lab', () => {
     expect(args.join(' ')).not.toMatch(/-drive|-hda|-cdrom|-kernel/);
   });
 
-  test('with UEFI has flash memory of its own, and boots from its card', () => {
+  test('with UEFI has its own flash and boots from its NIC', () => {
     const [plan] = planMachines([{ ...n1, firmware: 'uefi' }]);
     const valuesOf = valuesIn(qemuArguments(plan!, 'labtap0', { ...paths, variables: '/a,b/n1.vars.fd' }));
     expect(valuesOf('-machine')).toEqual(['q35,graphics=off']);
@@ -69,7 +69,7 @@ describe('a machine of the lab', () => {
     expect(valuesOf('-fw_cfg')).toEqual(['name=opt/org.tianocore/IPv4PXESupport,string=n', 'name=opt/org.tianocore/IPv6PXESupport,string=n']);
   });
 
-  test('can have another ROM on its card', () => {
+  test('can have another ROM on its NIC', () => {
     const [plan] = planMachines([{ ...n1, rom: '/roms/etherboot,5.rom' }]);
     const valuesOf = valuesIn(qemuArguments(plan!, 'labtap0', paths));
     expect(valuesOf('-device')).toEqual(['e1000,netdev=net0,mac=52:54:00:12:34:56,romfile=/roms/etherboot,,5.rom']);

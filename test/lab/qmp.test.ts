@@ -39,7 +39,7 @@ describe('the QMP client', () => {
     expect(await Promise.all([first, second])).toEqual(['first', 'second']);
   });
 
-  test('reports a refusal with QEMU’s words', async () => {
+  test('reports an error with QEMU’s message', async () => {
     const { input, output } = peer(() => ({ error: { class: 'GenericError', desc: 'not now' } }));
     const qmp = await openQmp(input, output, () => {});
     await expect(qmp.execute('system_powerdown')).rejects.toMatchObject({ code: 'qmp.refused', message: expect.stringContaining('not now') });

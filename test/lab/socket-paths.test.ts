@@ -1,4 +1,4 @@
-// Tests where a lab's sockets lie: beside its logs if the paths are short enough, and elsewhere if not.
+// A lab's sockets are next to its logs unless the path would be too long.
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';

@@ -27,12 +27,12 @@ const program = `perl -e '$| = 1; @memory = (0) x 50000; open P, ">pid"; print P
   until (-e "go") { $memory[$n++ * 977 % @memory]++; syswrite F, "$n\\n"; print "$n\\n"; select undef, undef, undef, 0.01 }
   $sum += $_ for @memory; exit($sum == $n ? 5 : 6)'`;
 
-/** Holds a fault for some seconds. `mend` ends it. */
-const during = (seconds: number, mend: () => unknown): Promise<unknown> => delay(1000 * seconds).then(mend);
+/** Holds a fault for `seconds`, then undoes it. */
+const during = (seconds: number, undo: () => unknown): Promise<unknown> => delay(1000 * seconds).then(undo);
 const jobs = '/run/farm-agent/jobs';
 
-/** The faults, each of which strikes a node or the target of the move. */
-const troubles: Readonly<Record<string, (strike: { node: number; target: number; seconds: number }) => Promise<unknown>>> = {
+/** Each fault hits a node or the migration target. */
+const faultInjectors: Readonly<Record<string, (strike: { node: number; target: number; seconds: number }) => Promise<unknown>>> = {
   none: async () => {},
   stopped: ({ node }) => nodes.restart(node, 'SIGTERM'),
   killed: ({ node }) => nodes.restart(node, 'SIGKILL'),
@@ -59,7 +59,7 @@ const troubles: Readonly<Record<string, (strike: { node: number; target: number;
 /** Each program is asked to move five times; each request meets a fault, or none, some milliseconds later. */
 const faults = fc.record({
   node: fc.constantFrom(1, 2),
-  kind: fc.constantFrom(...Object.keys(troubles)),
+  kind: fc.constantFrom(...Object.keys(faultInjectors)),
   after: fc.nat(500),
   seconds: fc.integer({ min: 1, max: 4 }),
 });
@@ -74,7 +74,7 @@ test.each(lives.map((life, index) => [index + 1, life] as const))('program %i', 
     const to = 2 - (index % 2);
     await run(`ask $(cat pid) ${to}`);
     await delay(after);
-    await troubles[kind]?.({ node, target: to, seconds });
+    await faultInjectors[kind]?.({ node, target: to, seconds });
     await expect.poll(() => run(`ask $(cat pid) ${to} > /dev/null; show $(cat pid)`), { timeout: 60_000, interval: 300 }).toContain(`"node":${to},`);
   }
   await run('touch go');
@@ -93,7 +93,7 @@ test('a node is lost: its guest ends as if it were killed, and a program on its 
   expect(await nodes.run(`move $(cat ${guest}/pid) 2`)).toBe('done\n');
   nodes.signalAgent(2, 'SIGSTOP');
   await nodes.run(`ask $(cat ${staying}/pid) 2; sleep 1`);
-  await nodes.lose(2);
+  await nodes.markLocksLost(2);
   expect(await ended[0]).toBe('137\n');
   await nodes.run(`touch ${staying}/go`);
   expect(await ended[1]).toBe('5\n');

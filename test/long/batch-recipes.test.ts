@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { documented } from '../support/batch-jobs.ts';
-import { NativeQueue, patience } from '../support/native-queue.ts';
+import { NativeQueue, timeout } from '../support/native-queue.ts';
 
 let queue: NativeQueue;
 let database: ChildProcess | undefined;
@@ -58,11 +58,11 @@ it('sacct has a job that has ended', async () => {
   const words = ['sh', '-c', server, queue.directory, documented('server# mariadb').replace('server# ', ''), documented('DbdHost')];
   const unshare = ['unshare', '--mount', '--pid', '--fork', '--kill-child'];
   database = spawn('nsenter', [`--net=/run/netns/${queue.space('server')}`, ...unshare, ...words], { stdio: ['ignore', 'inherit', 'inherit'] });
-  await expect.poll(() => queue.root('ss -Hltn sport = 6819'), patience).not.toBe('');
+  await expect.poll(() => queue.root('ss -Hltn sport = 6819'), timeout).not.toBe('');
   await queue.root('rm state/batch/slurmctld/clustername');
   queue.addToSlurmConf(documented('AccountingStorageType'));
-  await expect.poll(() => queue.root('sacctmgr -nP show cluster format=cluster'), patience).toBe('farm');
-  await expect.poll(() => queue.root('scontrol show config'), patience).toContain('accounting_storage/slurmdbd');
+  await expect.poll(() => queue.root('sacctmgr -nP show cluster format=cluster'), timeout).toBe('farm');
+  await expect.poll(() => queue.root('scontrol show config'), timeout).toContain('accounting_storage/slurmdbd');
   const job = await queue.ann("sbatch --parsable --wrap 'exit 3'");
-  await expect.poll(() => queue.ann(`sacct -nPX -j ${job} -o user,state,exitcode`), patience).toBe('ann|FAILED|3:0');
+  await expect.poll(() => queue.ann(`sacct -nPX -j ${job} -o user,state,exitcode`), timeout).toBe('ann|FAILED|3:0');
 });

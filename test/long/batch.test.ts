@@ -1,20 +1,20 @@
-// The batch queue with people, urgent jobs and sleeping nodes: a real Slurm and criu from the image, without an emulator.
+// Tests the batch queue with console users, urgent jobs and sleeping nodes, using real Slurm and CRIU without an emulator.
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ownHardware } from '../../src/agent/machine/hardware.ts';
 import { asUser, countedOutput, countingJob, documented } from '../support/batch-jobs.ts';
-import { bothIdle, NativeQueue, patience, setInFarm } from '../support/native-queue.ts';
+import { bothIdle, NativeQueue, timeout, setInFarm } from '../support/native-queue.ts';
 
-/** Slurm lets a requeued job wait two minutes. An order for a job that has just begun is refused, which is no error. */
+/** Skips Slurm's two-minute requeue delay. The update fails harmlessly if the job has just started. */
 const hurry = `squeue -h -r -t pending -o '%i %r' | awk '/BeginTime/ { print $1 }' | xargs -I JOB scontrol update JobId=JOB StartTime=now+2; true`;
 let hurrying: NodeJS.Timeout | undefined;
 const hardware = { ...ownHardware(), sockets: 1, cores: 1, threads: 1 };
 
 let queue: NativeQueue;
 const read = (name: string): string => (existsSync(queue.home(name)) ? readFileSync(queue.home(name), 'utf8') : '');
-const poll = <Value>(ask: () => Value) => expect.poll(ask, patience);
+const poll = <Value>(ask: () => Value) => expect.poll(ask, timeout);
 
 beforeAll(async () => {
   queue = new NativeQueue('batch-long');
@@ -32,7 +32,7 @@ afterAll(async () => {
 });
 
 describe('a resumable job', () => {
-  it('goes on after each of two urgent jobs that have pushed it aside', async () => {
+  it('resumes after each of two preemptions', async () => {
     const job = await queue.ann('sbatch --parsable --nodelist=n1 --output=counted count');
     for (const round of [1, 2]) {
       const lines = read('counted').split('\n').length;
@@ -47,7 +47,7 @@ describe('a resumable job', () => {
     rmSync(queue.home('enough'));
   });
 
-  it('begins anew, and says why, if its script has emptied its output; cancelled, it leaves no checkpoint', async () => {
+  it('restarts and says why if its script truncated its output, and leaves no checkpoint when cancelled', async () => {
     const job = await queue.ann(`sed '$s/$/ > cut/' count | sbatch --parsable --output=told`);
     await poll(() => read('cut')).toContain('2\n');
     await queue.root(`scontrol requeue ${job}`);
@@ -61,18 +61,18 @@ describe('a resumable job', () => {
   it.each([
     ['resumable true; exit $?', '125', 'write as the last line'],
     ['exec resumable no-such-program', '127', 'resumable: no-such-program: No such file or directory'],
-  ])('in the script `%s` ends with %s', async (script, status, said) => {
+  ])('in the script `%s` exits with %s', async (script, status, said) => {
     expect(await queue.ann(`sbatch -Q --wait --output=wrong --wrap '${script}'; echo $?`)).toBe(status);
     expect(read('wrong')).toContain(said);
   });
 });
 
-describe('forty jobs, while people sit down at the nodes in turn', () => {
+describe('forty jobs, while users log in at the nodes in turn', () => {
   const [jobs, steps] = [40, 15];
-  /** Each step takes a tenth of a second of the processor, and writes a line. */
+  /** Each step takes 0.1 CPU seconds and writes a line. */
   const work = /* perl */ `$| = 1; for my $step (1 .. $ARGV[0]) { my $end = (times)[0] + 0.1; do { my $sum = 0; $sum += $_ for 1 .. 20_000 } while (times)[0] < $end; print "$step\\n" }`;
 
-  /** Returns the part of all steps that was not done in vain. */
+  /** Returns the fraction of steps that were not wasted. */
   async function usefulPart(name: string, start: string): Promise<number> {
     writeFileSync(queue.home('work.pl'), work);
     await queue.ann(`sbatch --array=1-${jobs} --output=${name}-%a --wrap 'exec ${start} perl work.pl ${steps}'`);
@@ -120,7 +120,7 @@ describe('with `sleep_after`', () => {
     await poll(() => read('woken')).toBe('n2\n');
   });
 
-  it('a node that does not boot for its job is told of, and taken back when it boots after all', async () => {
+  it('a node that fails to boot for its job is reported, and resumed once it boots', async () => {
     await poll(() => logged('off')).toEqual(['n2', 'n2']);
     await queue.shutDown('n2');
     await queue.ann('sbatch --nodelist=n2 --output=late --wrap hostname');

@@ -22,7 +22,7 @@ let screen: Screen;
 
 beforeAll(async () => {
   room = await followStartPage('classroom', { memoryMiB: 1024, screen: true });
-  await room.lab.power('n2', 'off'); // it would take half of the processors
+  await room.lab.power('n2', 'off'); // it would take half of the CPUs
   screen = await lookAt(room.lab, 'n1');
 }, 3_600_000);
 
@@ -42,7 +42,7 @@ async function sent(): Promise<number> {
   return Math.round(Number(await room.lab.exec('cat', ['/sys/class/net/labtap0/statistics/tx_bytes'])) / 1e6);
 }
 
-it('lets somebody log in by name, to a desktop with the home from the server', async () => {
+it('lets a user log in to a desktop with the home from the server', async () => {
   await appears('loginDialog');
   const [booted, began] = [await sent(), Date.now()];
   await screen.press([...'ann', 'tab']);

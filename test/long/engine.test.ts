@@ -1,13 +1,13 @@
 // The engine of jobs by itself, in real kernels: jobs of every kind are frozen, restored and moved.
 import { afterAll, beforeAll, describe } from 'vitest';
 import { jobsMoveByEngine } from '../machines/nodes/engine.ts';
-import { together } from '../support/saved-nodes.ts';
+import { ciNodeOptions } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
 
 let three: ThreeNodes;
 
 beforeAll(async () => {
-  three = await startThreeNodes('engine-test', { programs: [new URL('../support/job-node.ts', import.meta.url)], ...together });
+  three = await startThreeNodes('engine-test', { programs: [new URL('../support/job-node.ts', import.meta.url)], ...ciNodeOptions });
 }, 1_500_000);
 afterAll(() => three?.end());
 

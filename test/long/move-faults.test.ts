@@ -1,7 +1,4 @@
-// Disturbs moves of jobs on real kernels, at every step and at either end.
-// Each job must go on where it was or where it went, as a single copy, and must be able to move again. criu is replaced by a script that fails when told
-// (test/support/breaking-criu.ts); agents are killed, networks cut, memory filled. Some of the faults are tested by default, so that the test ends in
-// minutes; all of them with FARM_TORTURE.
+// Injects faults at every migration step, at either end, on real kernels: failing CRIU (test/support/breaking-criu.ts), killed agents, cut networks, full memory. Each job must survive as one copy and migrate again. A subset runs by default, all with FARM_TORTURE.
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitForText } from '../../src/lab/follow.ts';
@@ -10,12 +7,12 @@ import { breakingCriu } from '../support/breaking-criu.ts';
 import { names } from '../support/saved-nodes.ts';
 import { type Name, startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
 
-/** Prints 1, 2, 3 ... twice a second, until the file $2 is there. $1: MiB that it has, of which it changes a page each time. */
+/** Counts twice a second until file $2 exists. Allocates $1 MiB and dirties a page per step. */
 const counter = `$| = 1; my $x = "a" x ($ARGV[0] << 20);
 until (-e $ARGV[1]) { print ++$i, "\\n"; substr($x, ($i * 4096) % length($x), 1) = "c" if length($x); select(undef, undef, undef, 0.5) }
 print "done\\n";`;
 
-/** Moves job $1 to $2, again and again until it is there: an agent that was killed needs some seconds. */
+/** Retries migrating job $1 to $2, since a killed agent takes seconds to return. */
 const insist = /* sh */ `for _ in 1 2 3 4 5 6 7 8 9 10 11 12; do
   migrate "$1" "$2" > /run/migrate.out 2>&1 || sleep 2
   w=$(cat "/hpc/jobs/$1/where") && { [ "$w" != 0 ] || w=1; } && [ "$w" = "$2" ] && exit 0
@@ -40,7 +37,7 @@ async function begin(job: Job): Promise<void> {
   pids.set(job, (await three.on('n1', line)).split('\n').at(-1) ?? '');
 }
 
-/** Lets it end; what it has printed. */
+/** Lets the job finish and returns its output. */
 async function end(job: Job): Promise<readonly string[]> {
   await three.on('n1', `echo > /home/stop.${job}; while [ -e /hpc/jobs/${pidOf(job)} ]; do sleep 1; done`, 150);
   const printed = (await three.printed('n1', `cat /run/count.${job} /run/errors.${job}`)).trimEnd().split('\n');
@@ -62,7 +59,7 @@ afterAll(async () => {
   await three?.end();
 });
 
-/** The cgroups of a job on each node that has one: with its processes in them, whether they stand or run. */
+/** Returns the job's cgroups on all nodes, frozen or running. */
 async function copies(job: Job): Promise<readonly string[]> {
   const said = await three.onAll(
     `for c in /sys/fs/cgroup/farm-jobs/1-${pidOf(job)}-*/cgroup.events; do [ ! -e $c ] || echo "copy $(tr '\\n' ' ' < $c)"; done; true`,
@@ -72,8 +69,8 @@ async function copies(job: Job): Promise<readonly string[]> {
 
 const lastOf = (job: Job): Promise<string> => three.on('n1', `tail -n 1 /run/count.${job}`);
 
-/** Exactly one copy, which runs, and counts on. */
-async function countsOn(job: Job): Promise<void> {
+/** Asserts that exactly one copy runs and keeps counting. */
+async function expectSingleRunningCopy(job: Job): Promise<void> {
   let seen: readonly string[] = [];
   for (let look = 0; look < 30; look += 1) {
     seen = await copies(job);
@@ -93,7 +90,7 @@ async function whereIs(job: Job): Promise<Name> {
 const idOf = (name: Name): number => names.indexOf(name) + 1;
 
 /** Lines that do not follow the one before. */
-const unlike = (lines: readonly string[]): number => lines.filter((line, index) => Number(line) !== (index === 0 ? 1 : Number(lines[index - 1]) + 1)).length;
+const countSequenceBreaks = (lines: readonly string[]): number => lines.filter((line, index) => Number(line) !== (index === 0 ? 1 : Number(lines[index - 1]) + 1)).length;
 /** Most lines of a `tough` job that may be lost or written twice: one for each agent that is killed. */
 const killsMax = 7;
 
@@ -102,18 +99,18 @@ interface Fault {
   readonly isFirst?: boolean;
   /** Kind of the job that is moved; `small` by default. */
   readonly job?: Job;
-  /** Line of shell for the node that the job leaves, run before the move is asked for. */
+  /** Shell command run on the source before the migration. */
   readonly source?: string;
-  /** Line of shell for the node that the job goes to, run at the same time. */
+  /** Shell command run on the target before the migration. */
   readonly target?: string;
-  /** Action while the move goes on. */
+  /** Runs during the migration. */
   readonly meanwhile?: (source: Name, target: Name) => Promise<void>;
   readonly after?: { readonly source?: string; readonly target?: string };
   /** Message that migrate has to print, if it can print one. */
   readonly says?: RegExp;
 }
 
-/** criu on `name` says that it waits: then the network of that machine is cut, for so many ms. */
+/** Cuts the network of `name` for `milliseconds` once its CRIU reports waiting. */
 const cut = (name: Name, kind: string, milliseconds: number) => async (): Promise<void> => {
   const { lab } = three;
   await waitForText(lab.consoleLog(name), new RegExp(`criu waits: ${kind}`), AbortSignal.timeout(90_000));
@@ -160,7 +157,7 @@ async function disturbed(_name: string, fault: Fault): Promise<void> {
   if (fault.target !== undefined) await three.on(target, fault.target);
   const asked = three.on('n1', `timeout 90 migrate ${pidOf(job)} ${idOf(target)} 2>&1; true`, 150);
   const [said] = await Promise.all([asked, fault.meanwhile?.(source, target)]);
-  // criu has done what it was told: else nothing was disturbed.
+  // Check that the fault was really injected.
   for (const name of [source, target]) expect(await three.on(name, 'cat /run/fault 2> /dev/null; true')).toBe('');
   if (fault.says !== undefined) {
     expect(said).toMatch(/stays on node/);
@@ -169,20 +166,20 @@ async function disturbed(_name: string, fault: Fault): Promise<void> {
   }
   if (fault.after?.target !== undefined) await three.on(target, fault.after.target);
   if (fault.after?.source !== undefined) await three.on(source, fault.after.source);
-  await countsOn(job);
+  await expectSingleRunningCopy(job);
   const to: Name = (await whereIs(job)) === target ? source : target;
   await three.on('n1', `sh /root/insist ${pidOf(job)} ${idOf(to)}`, 200);
   expect(await whereIs(job)).toBe(to);
 }
 
-describe('a job whose move is disturbed, because', () => {
+describe('a job whose migration is disturbed', () => {
   beforeAll(async () => {
     await begin('small');
     await begin('large');
   });
 
-  it.each(chosen(faults))('%s, counts on, once, and moves again', disturbed);
-  it.runIf(isAll)('the target has another criu, is not even begun', async () => {
+  it.each(chosen(faults))('survives as one copy and migrates again: %s', disturbed);
+  it.runIf(isAll)('does not start to migrate if the target has another criu', async () => {
     const source = await whereIs('small');
     const target: Name = source === 'n3' ? 'n2' : 'n3';
     await three.on(
@@ -196,11 +193,11 @@ describe('a job whose move is disturbed, because', () => {
       150,
     );
     expect(said).toMatch(/criu 9\.9 here, 4\.1\.1 there/);
-    await countsOn('small');
+    await expectSingleRunningCopy('small');
     await three.on(target, 'rm /run/criu-version; systemctl restart farm-agent', 60);
   });
 
-  it('prints each number once, and ends with its own status', async () => {
+  it('prints each number once and exits with its own status', async () => {
     for (const job of ['small', 'large'] as const) {
       const counted = await end(job);
       expect([job, counted]).toEqual([job, Array.from({ length: counted.length }, (_, index) => String(index + 1))]);
@@ -208,13 +205,13 @@ describe('a job whose move is disturbed, because', () => {
   }, 300_000);
 });
 
-describe('a job of which', () => {
+describe('a job whose agents are killed', () => {
   beforeAll(() => begin('tough'));
 
-  it.each(chosen(kills))('%s, counts on, once, and moves again', disturbed);
+  it.each(chosen(kills))('survives as one copy and migrates again: %s', disturbed);
 
-  it('agents were killed, prints each number once but where that was', async () => {
-    expect(unlike(await end('tough'))).toBeLessThanOrEqual(killsMax);
+  it('prints each number once, except around the kills', async () => {
+    expect(countSequenceBreaks(await end('tough'))).toBeLessThanOrEqual(killsMax);
   }, 300_000);
 });
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { hostSources } from '../../src/image/making/bootstrap.ts';
 import { hostMirror } from '../../src/image/mirror.ts';
-import { farm, labOf, makeFarm, until } from '../support/farm-under-test.ts';
+import { farm, labOf, makeFarm, waitForNodes } from '../support/farm-under-test.ts';
 
 it('a root with OpenRC boots to a node whose agent says that it is up', async () => {
   const directory = makeFarm('openrc-test');
@@ -21,6 +21,6 @@ it('a root with OpenRC boots to a node whose agent says that it is up', async ()
   farm(directory, 'node', 'set', 'n1', 'image=openrc');
   const lab = await labOf(directory);
   onTestFinished(() => lab.down());
-  const [node] = await until(directory, ['n1'], ({ stage }) => stage === 'up', 400);
+  const [node] = await waitForNodes(directory, ['n1'], ({ stage }) => stage === 'up', 400);
   expect(node?.agent).toMatchObject({ hostname: 'n1', id: 1 });
 }, 1_200_000);

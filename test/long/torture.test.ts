@@ -8,11 +8,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { names } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
 import { beginScript, moveScript, roundsOf, torturePrograms } from '../support/torture-programs.ts';
-import { handsScript, sitAt } from '../support/user-at-console.ts';
+import { consoleHelperScript, sitAt } from '../support/user-at-console.ts';
 
 /** Moves of the run in CI: each kind of program twice. */
 const fewMoves = 14;
-/** A move of a small job takes 5 to 12 s on emulated machines, with other things to do some times that. */
+/** A small job migrates in 5 to 12 s under emulation, and takes several times that under load. */
 const slowest = 60;
 const { FARM_TORTURE: asked = `moves:${fewMoves}` } = process.env;
 const moves = Number(/^moves:([1-9]\d{0,3})$/.exec(asked)?.[1]);
@@ -41,7 +41,7 @@ p=$(systemctl show -P MainPID farm-agent); echo descriptors $(ls -l /proc/$p/fd 
 echo kinds $(ls -l /proc/$p/fd | sed -n 's/.*-> //p' | sed -E 's/:\\[[0-9]+\\]//; s/[0-9]+(-[0-9]+)*/N/g' | sort | uniq -c | sort -rn | head -n 40 | tr '\\n' ';') connections $(ss -Htn | awk '{ print $1, $4, $5 }' | sed -E 's/:[0-9]{5}$//; s/:[0-9]{5} / /' | sort | uniq -c | tr '\\n' ';')
 echo memory $(awk '/^VmRSS/ { print $2 }' /proc/$p/status)`;
 
-/** First moves, after which agents have opened the things that they keep: links, trees of /mfs, a worker. */
+/** Warm-up migrations, which open long-lived resources: links, /mfs trees and a worker. */
 const firstMoves = `cd /home; mosrun -L sh -c 'while sleep 1; do date > /tmp/warm; cat /tmp/warm /etc/hostname; done' > /dev/null 2>&1 & \
 P=$!; until [ -e /hpc/jobs/$P/where ]; do sleep 1; done
 for to in 2 3 home; do migrate $P $to; for t in $(seq 60); do [ "$(cat /hpc/jobs/$P/where)" = $(echo $to | sed s/home/0/) ] && break; sleep 1; done; sleep 3; done; kill -KILL $P; wait $P; true`;
@@ -49,7 +49,7 @@ for to in 2 3 home; do migrate $P $to; for t in $(seq 60); do [ "$(cat /hpc/jobs
 async function traces(): Promise<readonly Traces[]> {
   return (await Promise.all(names.map((name) => three.printed(name, look)))).map((said) => {
     const words = (name: string): string => new RegExp(`^${name} ?(.*)$`, 'm').exec(said)?.[1]?.trim() ?? `no ${name}: ${said}`;
-    const count = (name: string): number => Number(/^[1-9]\d*$/.exec(words(name))?.[0]); // NaN is less than nothing
+    const count = (name: string): number => Number(/^[1-9]\d*$/.exec(words(name))?.[0]); // NaN fails every comparison
     return { left: words('left'), mounts: words('mounts'), descriptors: count('descriptors'), kinds: words('kinds'), memory: count('memory') };
   });
 }
@@ -79,7 +79,7 @@ beforeAll(async () => {
       ...Object.fromEntries(torturePrograms.map(({ file, text }) => [`root/torture/${file}`, text])),
       'root/torture/begin.sh': beginScript,
       'root/torture/move.sh': moveScript,
-      'root/torture/hands.sh': handsScript,
+      'root/torture/hands.sh': consoleHelperScript,
     }),
   });
   place = join(three.home, 'torture');
@@ -91,7 +91,7 @@ afterAll(async () => {
   await three?.end();
 });
 
-describe(`${moves} moves of ${torturePrograms.length} programs`, () => {
+describe(`${moves} migrations of ${torturePrograms.length} programs`, () => {
   it('all succeed', { timeout: (300 + moves * slowest) * 1000 }, async () => {
     await three.on('n1', 'sh /root/torture/begin.sh', 240);
     writeFileSync(join(place, 'plan'), plan(moves));
@@ -105,7 +105,7 @@ describe(`${moves} moves of ${torturePrograms.length} programs`, () => {
     expect(said.length).toBe(moves + 1);
   });
 
-  it('go unnoticed by the programs, which print what they must and end as they should', { timeout: 300_000 }, async () => {
+  it('do not affect the programs’ output or exit status', { timeout: 300_000 }, async () => {
     writeFileSync(join(place, 'stop'), '');
     await three.on(
       'n1',
@@ -137,8 +137,8 @@ describe(`${moves} moves of ${torturePrograms.length} programs`, () => {
   });
 });
 
-describe("a shell under somebody's hands", () => {
-  it('goes to another node and a third and home, and its keys, jobs and window with it', { timeout: 600_000 }, async () => {
+describe('an interactive shell', () => {
+  it('keeps its input, job control and window across two nodes and back home', { timeout: 600_000 }, async () => {
     await three.on('n1', '(setsid sh /root/torture/hands.sh > /dev/null 2>&1 < /dev/null &)');
     const user = sitAt(three.lab, 'n1');
     try {

@@ -6,11 +6,11 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { mac } from '../../src/base/addresses.ts';
 import { fetchStatus } from '../../src/cli/farm-status.ts';
 import type { Lab } from '../../src/lab/lab.ts';
-import { farm, labOf, makeFarm, onConsole, until } from '../support/farm-under-test.ts';
+import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 import { uefi, withMachine } from '../support/spare-machine.ts';
 
-const cards = { cd: mac('52:54:00:cd:00:01'), stick: mac('52:54:00:cd:00:02'), efi: mac('52:54:00:cd:00:03') };
-const patience = { timeout: 400_000, interval: 2000 };
+const nics = { cd: mac('52:54:00:cd:00:01'), stick: mac('52:54:00:cd:00:02'), efi: mac('52:54:00:cd:00:03') };
+const timeout = { timeout: 400_000, interval: 2000 };
 let directory: string;
 let medium: string;
 let lab: Lab;
@@ -21,13 +21,13 @@ beforeAll(async () => {
   const emulated = '    kernel_args: [no_timer_check, cryptomgr.notests, mitigations=off, norandmaps, quiet]\n';
   writeFileSync(config, readFileSync(config, 'utf8').replace('    console_login:', `${emulated}    console_login:`));
   medium = farm(directory, 'media', 'iso', '--all', join(directory, 'all.iso')).trim();
-  lab = await labOf(directory, { machines: Object.entries(cards).map(([name, card]) => ({ name, mac: card, firmware: 'bios' })), powerOn: false });
+  lab = await labOf(directory, { machines: Object.entries(nics).map(([name, nic]) => ({ name, mac: nic, firmware: 'bios' })), powerOn: false });
 });
 afterAll(() => lab?.down());
 
-const eventually = (ask: () => Promise<unknown>, wanted: string) => vi.waitFor(async () => expect(await ask()).toBe(wanted), patience);
-const asksAsStranger = (card: string) =>
-  eventually(async () => (await fetchStatus(directory)).unknown.find((each) => each.mac === card)?.detail, 'boot medium');
+const eventually = (ask: () => Promise<unknown>, wanted: string) => vi.waitFor(async () => expect(await ask()).toBe(wanted), timeout);
+const asksAsUnknownMachine = (nic: string) =>
+  eventually(async () => (await fetchStatus(directory)).unknown.find((each) => each.mac === nic)?.detail, 'boot medium');
 
 it('the medium has loaders and the image, and nothing of a node', () => {
   const files = execFileSync('xorriso', ['-indev', medium, '-find', '/', '-type', 'f'], { encoding: 'utf8', stdio: 'pipe' });
@@ -36,10 +36,10 @@ it('the medium has loaders and the image, and nothing of a node', () => {
 });
 
 it.concurrent('a BIOS starts from the CD; the PC waits until it is let in, joins the cluster, and sets its wrong clock by the server', () =>
-  withMachine(lab, { name: 'cd', mac: cards.cd, qemu: ['-cdrom', medium, '-rtc', 'base=2003-01-01'] }, async () => {
-    await asksAsStranger(cards.cd);
-    farm(directory, 'add-node', cards.cd, '--name', 'cd');
-    await until(directory, ['cd'], ({ stage, agent }) => stage === 'up' && agent?.hostname === 'cd', 400);
+  withMachine(lab, { name: 'cd', mac: nics.cd, qemu: ['-cdrom', medium, '-rtc', 'base=2003-01-01'] }, async () => {
+    await asksAsUnknownMachine(nics.cd);
+    farm(directory, 'add-node', nics.cd, '--name', 'cd');
+    await waitForNodes(directory, ['cd'], ({ stage, agent }) => stage === 'up' && agent?.hostname === 'cd', 400);
     expect(readFileSync(lab.serveLog, 'utf8')).not.toMatch(/tftp\.|\/images\//);
     await eventually(() => onConsole(lab, 'cd', 'ls /run/systemd/timesync 2>&1; true'), 'synchronized');
     expect(Math.abs(Number(await onConsole(lab, 'cd', 'date +%s')) - Date.now() / 1000)).toBeLessThan(60);
@@ -48,10 +48,10 @@ it.concurrent('a BIOS starts from the CD; the PC waits until it is let in, joins
   }));
 
 it.concurrent('UEFI starts from the same image as a stick, and as a CD', async () => {
-  farm(directory, 'add-node', cards.stick, '--name', 'stick');
+  farm(directory, 'add-node', nics.stick, '--name', 'stick');
   const stick = ['-device', 'qemu-xhci', '-drive', `file=${medium},if=none,id=s,format=raw,readonly=on`, '-device', 'usb-storage,drive=s,bootindex=0'];
-  await withMachine(lab, { name: 'stick', mac: cards.stick, qemu: [...uefi, ...stick] }, async () => {
-    await until(directory, ['stick'], ({ reached }) => reached?.root !== undefined, 400);
+  await withMachine(lab, { name: 'stick', mac: nics.stick, qemu: [...uefi, ...stick] }, async () => {
+    await waitForNodes(directory, ['stick'], ({ reached }) => reached?.root !== undefined, 400);
   });
-  await withMachine(lab, { name: 'efi', mac: cards.efi, qemu: [...uefi, '-cdrom', medium] }, () => asksAsStranger(cards.efi));
+  await withMachine(lab, { name: 'efi', mac: nics.efi, qemu: [...uefi, '-cdrom', medium] }, () => asksAsUnknownMachine(nics.efi));
 });

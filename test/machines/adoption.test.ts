@@ -1,4 +1,4 @@
-// Programs that nobody has prepared are adopted and moved, by real criu on this machine's kernel. Whoever started them must not notice.
+// Adopts and migrates unmodified programs with real CRIU on the host kernel, transparently to their parents.
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { type NativeNodes, startNativeNodes } from '../support/native-nodes.ts';
 
@@ -24,19 +24,19 @@ const pause = 'open P, ">pid.new"; print P $$; close P; rename "pid.new", "pid";
 const fcntlLock = 'open L, ">>lock"; fcntl L, 6, $lock = pack "s x30", 1 or exit 1;';
 const readLock = 'open L, "+>lock"; syswrite L, "x"; fcntl L, 6, $lock = pack "x32" or exit 1;';
 const mappedLock = `${readLock} syscall 9, 0, 4096, 1, 1, fileno L, 0;`;
-/** A line of Perl whose child stands in read(2) from the file `stands` to the file `on`, as a process that was woken and has not had the processor yet. */
+/** Perl whose child stalls in read(2) between the marker files `stands` and `on`, like a woken process not yet scheduled. */
 const slowReader = (bytes: number): string =>
   `${pause} if (!($c = fork)) { sysread STDIN, $b, ${bytes}; print "program $b"; exit } select undef, undef, undef, 0.02 until qx(cat /proc/$c/syscall) =~ /^0 0x0 /; kill STOP, $c; open S, ">stands"; sleep 1 until -e "on"; kill CONT, $c; wait`;
 const standing = 'until [ -e stands ]; do sleep 0.02; done';
 const prelude = `cd "$(mktemp -d)"; waiting() { until [ -e pid ]; do sleep 0.02; done; cat pid; }
 moved() { P=$(waiting); for node in "$@"; do move $P $node; done; }\n`;
 const run = (script: string): Promise<string> => nodes.run(prelude + script);
-/** Runs a line while its paused program is moved to node 2, and then let go on. */
+/** Runs a command, migrating its paused program to node 2 and then resuming it. */
 const runMoved = (line: string): Promise<string> => run(`{ moved 2 > moves; touch go; } < /dev/null & ${line}\nwait; cat moves`);
 const limit = 60_000;
 
 describe('an adopted program', { timeout: limit }, () => {
-  test('keeps its pid, name, directory and exit status, at home and after each move', async () => {
+  test('keeps its pid, name, directory and exit status across migrations', async () => {
     const said = await run(`perl -e '${pause} print "pid ", $$ == \`cat pid\` ? "same" : "new", "\\n"; exit 7' &
       P=$(waiting); before=$(ps -o ppid,pgid,sid,uid,comm,args -ww -p $P)
       moved 2 1 2; [ "$before" = "$(ps -o ppid,pgid,sid,uid,comm,args -ww -p $P)" ] && echo ps is the same
@@ -62,13 +62,13 @@ describe('an adopted program', { timeout: limit }, () => {
     expect(await run(`perl -e '${pause}' & moved 2; kill -KILL $P; wait $P 2>/dev/null; echo status $?`)).toBe('done\nstatus 137\n');
   });
 
-  test('stays in its pipeline: every byte passes once, also those that lay in the pipes', async () => {
+  test('stays in its pipeline, and every byte passes once, including buffered ones', async () => {
     const filter = `perl -e 'while (sysread STDIN, $b, 50000) { print $b; if (++$n == 3) { ${pause} } }'`;
     const said = await runMoved(`head -c 20M /dev/urandom > bytes; cat bytes | ${filter} | cmp - bytes && echo equal`);
     expect(said).toBe('equal\ndone\n');
   });
 
-  test('has SIGPIPE when its reader goes, and its writer when it goes itself', async () => {
+  test('gets SIGPIPE when its reader exits, and its writer does when it exits', async () => {
     const said = await runMoved(`yes | perl -e '${pause} print while <STDIN>' | head -n 1; echo "\${PIPESTATUS[*]}"`);
     expect(said).toBe('y\n141 141 0\ndone\n');
   });
@@ -87,7 +87,7 @@ describe('an adopted program', { timeout: limit }, () => {
     expect(await runMoved(line)).toBe('program 1\n2\n3\ndone\n');
   });
 
-  test('may seek in a file that only its waiting parent has too, who goes on behind it', async () => {
+  test('may seek in a file shared only with its waiting parent, which continues at the new offset', async () => {
     const program = `perl -e 'syswrite STDOUT, "xxx\\n"; ${pause} sysseek STDOUT, 4, 0 or die; syswrite STDOUT, "two\\nthree\\n"'`;
     expect(await runMoved(`( echo one; ${program}; echo four ) > out; cat out`)).toBe('one\ntwo\nthree\nfour\ndone\n');
   });
@@ -106,8 +106,8 @@ describe('an adopted program', { timeout: limit }, () => {
     expect(said.replace('out\n', '')).toBe('one\ntwo\nthree\nfour\ndone\ngo\nmoves\npid\n');
   });
 
-  test('does not end well if its deputy cannot write, and says why', async () => {
-    // The relay stands while the program ends, so it finds the last output and the end of the error stream at once. Perl takes them in a random order.
+  test('fails with the reason if its deputy cannot write', async () => {
+    // The relay is stopped while the program exits, so it sees the last output and stderr EOF together. Perl handles them in random order.
     const round = `(ulimit -f 1; exec perl -e '${pause} print "too much"' >> full) & moved 2
       copy=$(pgrep -f '^perl .*"too much"$' | grep -vx $P); relay=$(ps -o ppid= -p $copy); kill -STOP $relay; touch go
       until ps -o stat= -p $copy | grep -q Z; do sleep 0.02; done; kill -CONT $relay; wait $P; echo status $?; rm pid go`;
@@ -115,7 +115,7 @@ describe('an adopted program', { timeout: limit }, () => {
     expect(said).toBe('done\nperl: write error: File too large\nstatus 1\n'.repeat(4));
   });
 
-  test('is not misled by a directory that somebody has made in the name of its deputy', async () => {
+  test('is not misled by an existing directory named after its deputy', async () => {
     const squat = 'D=/run/farm-agent/deputies; mkdir $D/new; mkfifo $D/new/out; exec 8<> $D/new/out; mv $D/new $D/$(waiting)';
     expect(await run(`perl -e '${pause} print "mine\\n"' & ${squat}; moved 2; touch go; wait $P`)).toBe('done\nmine\n');
   });
@@ -141,7 +141,7 @@ describe('an adopted program', { timeout: limit }, () => {
     ['nanosleep', '$t = pack "qq", 3, 0; $r = syscall 35, $t, 0'],
     ['clock_nanosleep', '$t = pack "qq", 3, 0; $left = "x" x 16; $r = syscall 230, 1, 0, $t, $left'],
     ['poll', '$r = syscall 7, 0, 0, 3000'],
-  ])('is not woken from %s by its moves, also if it has been stopped in it before', async (_, call) => {
+  ])('is not woken from %s by migration, even if stopped in it before', async (_, call) => {
     const program = `open P, ">pid"; print P $$; close P; until (-e "go") { ${call}; die "woken: $!" if $r }; print "slept\\n"`;
     expect(await run(`perl -e '${program}' & sleep 0.3; P=$(waiting); kill -STOP $P; sleep 0.1; kill -CONT $P; moved 2 1; touch go; wait`)).toBe(
       'done\ndone\nslept\n',
@@ -151,7 +151,7 @@ describe('an adopted program', { timeout: limit }, () => {
 
 describe('at a terminal', { timeout: limit }, () => {
   /** Starts an interactive bash in a terminal, in a directory of its own. */
-  async function sit() {
+  async function openTerminal() {
     const directory = (await run('pwd')).trim();
     const shell = nodes.start(`cd ${directory}; PS1='$ ' exec script -qfec 'bash --norc --noediting -i' /dev/null`);
     let screen = '';
@@ -168,7 +168,7 @@ describe('at a terminal', { timeout: limit }, () => {
   }
 
   test('Ctrl-Z, bg, fg and Ctrl-C work, and what is typed ahead stays for the shell', async () => {
-    const user = await sit();
+    const user = await openTerminal();
     user.type(`perl -e '${pause}'\n`);
     expect(await user.aside('moved 2')).toBe('done\n');
     user.type('\x1a');
@@ -192,7 +192,7 @@ describe('at a terminal', { timeout: limit }, () => {
   });
 
   test('a second line stays for the shell while the program has not read the first', async () => {
-    const user = await sit();
+    const user = await openTerminal();
     user.type(`perl -e '${slowReader(99)}'\n`);
     expect(await user.aside(`moved 2; touch go; ${standing}`)).toBe('done\n');
     user.type('first\necho typed $((6 * 7))\n');
@@ -202,7 +202,7 @@ describe('at a terminal', { timeout: limit }, () => {
   });
 
   test('the program reads lines, a password and Ctrl-D, and knows the size of the window', async () => {
-    const user = await sit();
+    const user = await openTerminal();
     const asks = `print "tty ", -t STDIN && -t STDOUT, " ", \`stty size\`, "name? "; $n = <STDIN>; system "stty -echo"; print "word? "; $w = <STDIN>; system "stty echo"`;
     user.type(`stty rows 31 columns 97; perl -e '$| = 1; ${pause} ${asks}; print "more? "; 1 while <STDIN>; print uc "$n$w"'\n`);
     expect(await user.aside('moved 2; touch go')).toBe('done\n');
@@ -217,7 +217,7 @@ describe('at a terminal', { timeout: limit }, () => {
   });
 
   test('a program in the background that reads is stopped, and reads after fg', async () => {
-    const user = await sit();
+    const user = await openTerminal();
     user.type(`set -b; perl -e '${pause} print uc <STDIN>' &\n`);
     expect(await user.aside('moved 2; touch go')).toBe('done\n');
     await user.sees(/Stopped/);
@@ -227,7 +227,7 @@ describe('at a terminal', { timeout: limit }, () => {
   });
 
   test('Ctrl-Z and Ctrl-C get through while nobody reads the output', async () => {
-    const user = await sit();
+    const user = await openTerminal();
     user.type(`perl -e '${pause} print "y" x 1000 while 1' | sleep 1000\n`);
     expect(await user.aside('moved 2; touch go; sleep 1')).toBe('done\n');
     user.type('\x1a');
@@ -238,7 +238,7 @@ describe('at a terminal', { timeout: limit }, () => {
   });
 });
 
-describe('a program that cannot be adopted goes on as it was', { timeout: limit }, () => {
+describe('a program that cannot be adopted continues unaffected', { timeout: limit }, () => {
   test.each([
     ['a socket', 'socket S, 2, 2, 0;', /has a socket/],
     ['an exclusive lock of fcntl', fcntlLock, /holds a lock on \/tmp\/.*\/lock, which cannot/],
@@ -279,7 +279,7 @@ describe('agents that end', { timeout: 5 * limit }, () => {
     return counted;
   }
 
-  test('cost an adopted program no line when they are stopped in order', async () => {
+  test('lose no output of an adopted program on a clean stop', async () => {
     const said = await whileCounting(async (aside) => {
       expect(await aside('moved 2')).toBe('done\n');
       await nodes.restart(1, 'SIGTERM');
@@ -289,7 +289,7 @@ describe('agents that end', { timeout: 5 * limit }, () => {
     expect(said).toBe('end\n0 0\n');
   });
 
-  test('tell how jobs have ended while no agent ran', async () => {
+  test('report jobs that exited while no agent ran', async () => {
     const jobs = run(`ln -sfn "$PWD" /tmp/ending; for n in $(seq 12); do mosrun sh -c "touch $n; until [ -e go ]; do sleep 0.1; done; exit 3" & P="$P $!"; done
       for pid in $P; do wait $pid; echo $?; done`);
     await nodes.run('until [ "$(ls /tmp/ending/ 2> /dev/null | wc -l)" = 12 ]; do sleep 0.1; done; sleep 0.5');
@@ -319,7 +319,7 @@ describe('a job of mosrun', { timeout: limit }, () => {
     expect(await run(`cat > job <<'END'\n${job}\nEND\nmosrun sh job & ${begun}; move $J 2; touch go; wait; rm copy`)).toBe('done\nequal\n');
   });
 
-  test('moves with much memory, whether or not this kernel can copy it beforehand', async () => {
+  test('migrates with much memory, with or without pre-copy support', async () => {
     const measured = `until show $J | grep -q '"memory":[0-9]\\{8\\}'; do sleep 0.2; done`;
     expect(await run(`mosrun perl -e '$big = "x" x 2e7; ${pause}' & ${begun}; ${measured}; move $J 2; touch go; wait`)).toBe('done\n');
   });

@@ -1,14 +1,14 @@
-// The batch queue in trouble, with a real Slurm from the image and without an emulator: drained nodes, wrong files, other keys, a killed server.
+// Tests batch queue failures with real Slurm and no emulator: drained nodes, invalid files, wrong keys, a killed server.
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ownHardware } from '../../src/agent/machine/hardware.ts';
 import { documented } from '../support/batch-jobs.ts';
 import { command } from '../support/farm-under-test.ts';
-import { bothIdle, NativeQueue, patience } from '../support/native-queue.ts';
+import { bothIdle, NativeQueue, timeout } from '../support/native-queue.ts';
 
 let queue: NativeQueue;
-const states = () => expect.poll(() => queue.states(), patience);
-const doctor = () => expect.poll(() => queue.doctor(), patience);
+const states = () => expect.poll(() => queue.states(), timeout);
+const doctor = () => expect.poll(() => queue.doctor(), timeout);
 
 beforeAll(async () => {
   queue = new NativeQueue('batch-native');
@@ -23,7 +23,7 @@ describe('the queue', () => {
   it('runs the job description of docs/jobs/slurm.md', async () => {
     writeFileSync(queue.home('job.xml'), documented('<JobDefinition'));
     expect(await queue.ann(`id -un; ${process.execPath} '${command}' job submit job.xml`)).toMatch(/^ann\nSubmitted batch job \d+$/);
-    await expect.poll(() => queue.ann('cat factors.txt 2>&1; true'), patience).toBe('2026: 2 1013');
+    await expect.poll(() => queue.ann('cat factors.txt 2>&1; true'), timeout).toBe('2026: 2 1013');
   });
 
   it('gives a user on the server an allocation', async () => {
@@ -39,13 +39,13 @@ describe('the queue', () => {
     queue.told.n1 = {};
     expect(await queue.root('farm batch accept n2')).toMatch(/^n2: \d+ processors, 900 MB$/);
     await states().toBe(bothIdle);
-    await expect.poll(() => queue.root('sinfo -h -n n2 -o %m'), patience).toBe('900');
+    await expect.poll(() => queue.root('sinfo -h -n n2 -o %m'), timeout).toBe('900');
   });
 
-  it("includes people's own lines, and goes on with the last good ones if a line is wrong", async () => {
+  it('includes custom lines, and keeps the last good ones if one is invalid', async () => {
     const good = 'PartitionName=short Nodes=n1 MaxTime=5\n';
     queue.addToSlurmConf(good);
-    await expect.poll(() => queue.root('sinfo -h -p short -o %l'), patience).toBe('5:00');
+    await expect.poll(() => queue.root('sinfo -h -p short -o %l'), timeout).toBe('5:00');
     queue.addToSlurmConf(`${good}MaxJobCont=5\n`);
     await doctor().toMatch(/Slurm cannot read the new one: .*MaxJobCont$.*correct the files in \S+batch\/conf$/ms);
     expect(await queue.ann('srun -p short hostname')).toBe('n1');
@@ -55,12 +55,12 @@ describe('the queue', () => {
   it('loses no job when the server is killed, and the doctor says meanwhile that slurmctld is stopped', async () => {
     const running = await queue.ann("sbatch --parsable -p short --exclusive --wrap 'touch begun; until [ -e go ]; do sleep 0.2; done; echo one >> done'");
     await queue.ann(`sbatch --dependency=afterok:${running} --wrap 'echo two >> done'`);
-    await expect.poll(() => queue.ann('ls'), patience).toContain('begun');
+    await expect.poll(() => queue.ann('ls'), timeout).toContain('begun');
     await queue.endServer('SIGKILL');
     await doctor().toContain('slurmctld does not run');
     writeFileSync(queue.home('go'), '');
     queue.startServer();
-    await expect.poll(() => queue.ann('cat done 2>&1; true'), patience).toBe('one\ntwo');
+    await expect.poll(() => queue.ann('cat done 2>&1; true'), timeout).toBe('one\ntwo');
   });
 
   it('says that a node was shut down, and the doctor names it when it comes back with another munge key', async () => {
@@ -72,7 +72,7 @@ describe('the queue', () => {
 
   it('forgets a node that is removed, and the doctor takes it for one of another farm', async () => {
     queue.addToSlurmConf('PartitionName=second Nodes=n2\n');
-    await expect.poll(() => queue.root('sinfo -h -p second -o %N'), patience).toBe('n2');
+    await expect.poll(() => queue.root('sinfo -h -p second -o %N'), timeout).toBe('n2');
     await queue.root("sed -i '/^ *n2:/d' farm.yaml");
     await doctor().toMatch(/slurmctld \S+ answers.*batch\/conf\/slurm.conf:\d+: not in the queue: n2/s);
     queue.addToSlurmConf('');

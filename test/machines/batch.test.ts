@@ -5,11 +5,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { mac } from '../../src/base/addresses.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { asUser, countedOutput, countingJob } from '../support/batch-jobs.ts';
-import { command, farm, labOf, onConsole, until } from '../support/farm-under-test.ts';
+import { command, farm, labOf, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 import { asAnn, makeBatchFarm } from '../support/native-queue.ts';
 
 const bootSeconds = 300;
-const patience = { timeout: bootSeconds * 1000, interval: 1000 };
+const timeout = { timeout: bootSeconds * 1000, interval: 1000 };
 const third = mac('52:54:00:ba:00:03');
 
 let directory: string;
@@ -17,7 +17,7 @@ let home: string;
 let lab: Lab;
 
 const ann = async (line: string): Promise<string> =>
-  (await lab.exec('sh', asAnn(directory, line), { signal: AbortSignal.timeout(patience.timeout) })).toString().trim();
+  (await lab.exec('sh', asAnn(directory, line), { signal: AbortSignal.timeout(timeout.timeout) })).toString().trim();
 const states = () => ann("sinfo -h -N -p all -o '%N %T' | xargs");
 
 beforeAll(async () => {
@@ -26,7 +26,7 @@ beforeAll(async () => {
   const machines = [1, 2, 3].map((id) => ({ name: `n${id}`, mac: mac(`52:54:00:ba:00:0${id}`), memoryMiB: id === 2 ? 640 : 512, firmware: 'bios' as const }));
   lab = await labOf(directory, { machines, powerOn: false });
   for (const name of ['n1', 'n2']) await lab.power(name, 'on');
-  await until(directory, ['n1', 'n2'], ({ stage }) => stage === 'up', bootSeconds);
+  await waitForNodes(directory, ['n1', 'n2'], ({ stage }) => stage === 'up', bootSeconds);
 });
 
 afterAll(async () => {
@@ -35,7 +35,7 @@ afterAll(async () => {
 
 describe('a farm with `batch: slurm`', () => {
   it('has its nodes idle in the queue, with the memory that each has', async () => {
-    await expect.poll(states, patience).toBe('n1 idle n2 idle');
+    await expect.poll(states, timeout).toBe('n1 idle n2 idle');
     for (const name of ['n1', 'n2']) {
       const memory = await onConsole(lab, name, "awk '/^MemTotal/ { print int($2 / 1024) }' /proc/meminfo");
       expect(await ann(`sinfo -h -n ${name} -p all -o '%c %m'`)).toBe(`1 ${memory}`);
@@ -50,30 +50,30 @@ describe('a farm with `batch: slurm`', () => {
   it('runs ten tasks of sbatch, while a third node is added and boots', async () => {
     await ann("sbatch --array=1-10 --output=task-%a --wrap 'echo $((SLURM_ARRAY_TASK_ID * 2))'");
     farm(directory, 'add-node', third, '--tag', 'late');
-    await expect.poll(() => ann("sinfo -h -p late -o '%N %E'"), patience).toBe('n3 farm: has never booted');
+    await expect.poll(() => ann("sinfo -h -p late -o '%N %E'"), timeout).toBe('n3 farm: has never booted');
     await lab.power('n3', 'on');
-    await expect.poll(() => ann('squeue -h'), patience).toBe('');
+    await expect.poll(() => ann('squeue -h'), timeout).toBe('');
     const tasks = Array.from({ length: 10 }, (_, index) => index + 1);
     expect(tasks.map((task) => readFileSync(join(home, `task-${task}`), 'utf8'))).toEqual(tasks.map((task) => `${task * 2}\n`));
   });
 
   it('uses the third node, in the partition of its tag, for a user on a node', async () => {
-    await expect.poll(states, patience).toBe('n1 idle n2 idle n3 idle');
+    await expect.poll(states, timeout).toBe('n1 idle n2 idle n3 idle');
     expect(await onConsole(lab, 'n1', "runuser -u ann -- sh -c 'cd && srun -Q -p late hostname' </dev/null", bootSeconds)).toBe('n3');
   });
 
-  it('lets a requeued job go on from its checkpoint, on another node', async () => {
+  it('resumes a requeued job from its checkpoint on another node', async () => {
     writeFileSync(join(home, 'count'), countingJob);
     const job = await ann('sbatch --parsable --exclude=n[2-3] --output=counted count');
     const counted = (): string => (existsSync(join(home, 'counted')) ? readFileSync(join(home, 'counted'), 'utf8') : '');
-    await expect.poll(counted, patience).toMatch(/^2$|resumable/m);
+    await expect.poll(counted, timeout).toMatch(/^2$|resumable/m);
     await ann(`scontrol requeue ${job}`);
-    await expect.poll(() => ann(`squeue -h -j ${job} -o %T`), patience).toBe('PENDING');
+    await expect.poll(() => ann(`squeue -h -j ${job} -o %T`), timeout).toBe('PENDING');
     // Slurm would let the job wait two minutes.
     await ann(`scontrol update JobId=${job} ExcNodeList=n1,n3 StartTime=now`);
-    await expect.poll(counted, patience).toMatch(/goes on|anew|no checkpoint|keeper/);
+    await expect.poll(counted, timeout).toMatch(/goes on|anew|no checkpoint|keeper/);
     writeFileSync(join(home, 'enough'), '');
-    await expect.poll(() => ann(`scontrol show job ${job}`), patience).toMatch(/JobState=FAILED.*Restarts=1 .*ExitCode=7:0/s);
+    await expect.poll(() => ann(`scontrol show job ${job}`), timeout).toMatch(/JobState=FAILED.*Restarts=1 .*ExitCode=7:0/s);
     expect(countedOutput(counted())).toEqual({
       said: ['begun on n1', 'resumable: a checkpoint is written', 'resumable: the program goes on from its checkpoint', 'from n1 to n2', ...asUser],
       isInOrder: true,
@@ -84,6 +84,6 @@ describe('a farm with `batch: slurm`', () => {
   it('has farm doctor name a node whose clock is wrong', async () => {
     await onConsole(lab, 'n3', "date -s '+1 hour' && ! squeue");
     const doctor = async () => (await lab.exec('sh', ['-c', '"$0" -C "$1" doctor | grep batch', command, directory])).toString();
-    await expect.poll(doctor, patience).toMatch(/^warn +batch +n3: its clock and the server's are more than five minutes apart/m);
+    await expect.poll(doctor, timeout).toMatch(/^warn +batch +n3: its clock and the server's are more than five minutes apart/m);
   });
 });

@@ -1,9 +1,9 @@
-// The cluster without a master, on real machines: three find one another without a map, one is killed, one leaves, and all tools tell the same of a load.
+// Tests a masterless cluster of three machines: discovery, failure, departure and consistent load reports.
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Lab } from '../../src/lab/lab.ts';
-import { farm, onConsole, until } from '../support/farm-under-test.ts';
-import { resumeNodes, together } from '../support/saved-nodes.ts';
+import { farm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
+import { resumeNodes, ciNodeOptions } from '../support/saved-nodes.ts';
 
 const bootSeconds = 300;
 /** docs/jobs/cluster.md promises about 11 s in a cluster of three; emulated machines that share two cores are late with everything. */
@@ -13,8 +13,8 @@ let directory: string;
 let lab: Lab;
 const on = (machine: string, line: string) => onConsole(lab, machine, line);
 
-/** Asks on a node until the answer is `wanted`; gives the seconds it took. */
-async function awaited(machine: string, line: string, wanted: RegExp, seconds: number): Promise<number> {
+/** Polls a node until the output matches `wanted`; returns the seconds taken. */
+async function pollUntil(machine: string, line: string, wanted: RegExp, seconds: number): Promise<number> {
   const start = Date.now();
   for (;;) {
     const answer = await on(machine, `${line}; true`);
@@ -26,7 +26,7 @@ async function awaited(machine: string, line: string, wanted: RegExp, seconds: n
 }
 
 beforeAll(async () => {
-  ({ lab, directory } = await resumeNodes('cluster-test', together));
+  ({ lab, directory } = await resumeNodes('cluster-test', ciNodeOptions));
   const settings = (id: number) => `printf 'AUTODISC=1\\nMYOMID=${id}\\n' > /etc/openmosix/openmosix.config`;
   await on('n3', `${settings(3)}; sync`);
   await lab.power('n3', 'off');
@@ -41,8 +41,8 @@ afterAll(async () => {
 
 describe('nodes without a map', () => {
   it('find one another, under the ids that their farm gives them', async () => {
-    await awaited('n1', 'mosctl isup 2', /^yes$/, 30);
-    await awaited('n2', 'mosctl isup 1', /^yes$/, 30);
+    await pollUntil('n1', 'mosctl isup 2', /^yes$/, 30);
+    await pollUntil('n2', 'mosctl isup 1', /^yes$/, 30);
     expect(await on('n1', 'journalctl -u farm-agent -o cat | grep -c discovery.started')).toBe('1');
     expect(await on('n2', 'mosctl whois')).toBe('This is openMosix #2, n2 at 10.11.0.12');
   });
@@ -51,8 +51,8 @@ describe('nodes without a map', () => {
     expect(await on('n1', 'mosctl isup 3 2>&1; true')).not.toMatch(/^yes/);
     const before = Date.now();
     await lab.power('n3', 'on');
-    await until(directory, ['n3'], ({ stage, agent, bootedAt = 0 }) => bootedAt > before && stage === 'up' && (agent?.counts.alive ?? 0) >= 2, bootSeconds);
-    for (const machine of ['n1', 'n2']) await awaited(machine, 'mosctl isup 3', /^yes$/, 30);
+    await waitForNodes(directory, ['n3'], ({ stage, agent, bootedAt = 0 }) => bootedAt > before && stage === 'up' && (agent?.counts.alive ?? 0) >= 2, bootSeconds);
+    for (const machine of ['n1', 'n2']) await pollUntil(machine, 'mosctl isup 3', /^yes$/, 30);
     expect(await on('n1', 'systemctl show farm-agent -p NRestarts --value')).toBe('0');
   });
 });
@@ -61,42 +61,42 @@ describe('a load', () => {
   it('is the same to mosmon, to /hpc of every node and to farm status', async () => {
     await on('n1', "for i in 1 2 3; do awk 'BEGIN { while (1) i++ }' & echo $! >> /run/loops; done");
     const ownLoad = 'cat /hpc/nodes/1/load';
-    await awaited('n1', `[ $(${ownLoad}) -gt 200 ] && echo loaded`, /loaded/, 60);
-    await awaited('n2', `[ $(${ownLoad}) -gt 200 ] && echo loaded`, /loaded/, 30);
+    await pollUntil('n1', `[ $(${ownLoad}) -gt 200 ] && echo loaded`, /loaded/, 60);
+    await pollUntil('n2', `[ $(${ownLoad}) -gt 200 ] && echo loaded`, /loaded/, 30);
     const [own, seen] = [Number(await on('n1', ownLoad)), Number(await on('n3', ownLoad))];
-    // Three loops on one processor, and what else the machine does; the news is seconds old.
+    // Three loops on one CPU plus background load; the data is seconds old.
     for (const load of [own, seen]) expect(load).toBeGreaterThan(200);
     expect(Math.abs(own - seen) / own).toBeLessThan(0.6);
     expect(Number(await on('n2', 'cat /hpc/nodes/3/load'))).toBeLessThan(own);
-    const [node] = await until(directory, ['n1'], ({ cluster }) => (cluster?.facts.measures?.load ?? 0) > 200, 60);
+    const [node] = await waitForNodes(directory, ['n1'], ({ cluster }) => (cluster?.facts.measures?.load ?? 0) > 200, 60);
     expect(farm(directory, 'status')).toMatch(/^n1 .* up +\d+\.\d\d +/m);
     expect(Math.abs((node?.cluster?.facts.measures?.load ?? 0) - own) / own).toBeLessThan(0.6);
     const screen = await on('n2', 'mosmon | cat');
     expect(screen).toMatch(/Node # 1\b/);
     await on('n1', 'kill $(cat /run/loops)');
-    await awaited('n2', `[ $(${ownLoad}) -lt 150 ] && echo calm`, /calm/, 60);
+    await pollUntil('n2', `[ $(${ownLoad}) -lt 150 ] && echo calm`, /calm/, 60);
   });
 });
 
-describe('a node that goes', () => {
-  it('has left at once when it says so', async () => {
+describe('a departing node', () => {
+  it('is marked as left as soon as it announces it', async () => {
     await on('n3', 'systemctl stop farm-agent');
-    await awaited('n1', 'mosctl isup 3 2>&1', /^(?!yes)/, 15);
+    await pollUntil('n1', 'mosctl isup 3 2>&1', /^(?!yes)/, 15);
     await on('n3', 'systemctl start farm-agent');
-    await awaited('n1', 'mosctl isup 3', /^yes$/, 40);
+    await pollUntil('n1', 'mosctl isup 3', /^yes$/, 40);
   });
 
-  it('is dead within the promised time when its power fails, and nobody else is', async () => {
+  it('is the only one declared dead, within the documented time, when its power fails', async () => {
     await lab.power('n2', 'off');
-    const took = await awaited('n1', 'mosctl isup 2', /^no$/, deathSeconds);
+    const took = await pollUntil('n1', 'mosctl isup 2', /^no$/, deathSeconds);
     console.log(`n1 knew that n2 is dead ${took.toFixed(0)} s after its power failed`);
-    await awaited('n3', 'mosctl isup 2', /^no$/, deathSeconds);
+    await pollUntil('n3', 'mosctl isup 2', /^no$/, deathSeconds);
     expect(await on('n1', 'mosctl isup 3')).toBe('yes');
     expect(await on('n3', 'mosctl isup 1')).toBe('yes');
   });
 
   it('is a member again when it comes back', async () => {
     await lab.power('n2', 'on');
-    await awaited('n1', 'mosctl isup 2', /^yes$/, bootSeconds);
+    await pollUntil('n1', 'mosctl isup 2', /^yes$/, bootSeconds);
   });
 });

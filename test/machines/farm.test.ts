@@ -1,4 +1,4 @@
-// The main job, for real: diskless QEMU machines boot from nothing but our servers and become a cluster.
+// End-to-end test: diskless QEMU machines boot from farm alone and form a cluster.
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -7,12 +7,12 @@ import { mac } from '../../src/base/addresses.ts';
 import { loadFarm } from '../../src/farm/config/config.ts';
 import type { FarmStatus } from '../../src/farm/machines/status.ts';
 import type { Lab } from '../../src/lab/lab.ts';
-import { farm, labOf, makeFarm, onConsole, until } from '../support/farm-under-test.ts';
+import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 import { expectForgeryIgnored } from './forgery.ts';
 
 /** Three emulated machines share two cores with the server; a boot alone takes a third of this. */
 const bootSeconds = 300;
-const stranger = '52:54:00:fe:00:99';
+const unknownMachine = '52:54:00:fe:00:99';
 
 let directory: string;
 let lab: Lab;
@@ -25,7 +25,7 @@ beforeAll(async () => {
   directory = makeFarm('boot-test');
   farm(directory, 'add-node', '52-54-00-AA-00-01', '525400aa0002');
   const { nodes } = loadFarm(directory);
-  const machines = [...nodes.map(({ name, mac: address }) => ({ name, mac: address! })), { name: 'stranger', mac: mac(stranger) }];
+  const machines = [...nodes.map(({ name, mac: address }) => ({ name, mac: address! })), { name: 'stranger', mac: mac(unknownMachine) }];
   lab = await labOf(directory, { machines: machines.map((machine) => ({ ...machine, memoryMiB: 512, firmware: 'bios' as const })) });
 });
 
@@ -35,7 +35,7 @@ afterAll(async () => {
 
 describe('two diskless machines with 512 MB each', () => {
   it('boot by PXE to a cluster, each with its own name, address and id', async () => {
-    const nodes = await until(directory, ['n1', 'n2'], isUp, bootSeconds);
+    const nodes = await waitForNodes(directory, ['n1', 'n2'], isUp, bootSeconds);
     expect(nodes.map(({ agent, address }) => [agent?.hostname, agent?.id, address])).toEqual([
       ['n1', 1, '10.11.0.11'],
       ['n2', 2, '10.11.0.12'],
@@ -46,7 +46,7 @@ describe('two diskless machines with 512 MB each', () => {
   it('cannot be spoken for by their users', () => expectForgeryIgnored(lab, directory, 'n1'));
 
   it('say when they take jobs', async () => {
-    await until(directory, ['n1', 'n2'], ({ agent }) => agent?.takesJobs === true, 120);
+    await waitForNodes(directory, ['n1', 'n2'], ({ agent }) => agent?.takesJobs === true, 120);
     expect(farm(directory, 'status')).not.toContain('nojobs');
   });
 
@@ -97,22 +97,22 @@ describe('two diskless machines with 512 MB each', () => {
 describe('a machine that the farm does not know', () => {
   it('gets no address, and is shown with the command that adds it', async () => {
     const { unknown }: FarmStatus = JSON.parse(farm(directory, 'status', '--json'));
-    expect(unknown.map((machine) => machine.mac)).toEqual([stranger]);
-    expect(farm(directory, 'status')).toContain(`farm add-node ${stranger}`);
+    expect(unknown.map((machine) => machine.mac)).toEqual([unknownMachine]);
+    expect(farm(directory, 'status')).toContain(`farm add-node ${unknownMachine}`);
     const log = readFileSync(lab.serveLog, 'utf8');
-    expect(log).not.toMatch(new RegExp(`"mac":"${stranger}"[^\\n]*"event":"dhcp\\.(offer|ack)"`));
+    expect(log).not.toMatch(new RegExp(`"mac":"${unknownMachine}"[^\\n]*"event":"dhcp\\.(offer|ack)"`));
   });
 
   it('boots once it is added, with nothing restarted', async () => {
-    expect(farm(directory, 'add-node', stranger)).toContain('n3');
-    await until(directory, ['n3'], ({ stage }) => stage !== 'off' && stage !== 'dhcp', bootSeconds);
+    expect(farm(directory, 'add-node', unknownMachine)).toContain('n3');
+    await waitForNodes(directory, ['n3'], ({ stage }) => stage !== 'off' && stage !== 'dhcp', bootSeconds);
     await lab.power('stranger', 'off');
   });
 });
 
 describe('the server is killed', () => {
-  it('and started again: the nodes go on where they were', async () => {
-    const before = await until(directory, ['n1', 'n2'], isUp, bootSeconds);
+  it('and restarted, and the nodes continue', async () => {
+    const before = await waitForNodes(directory, ['n1', 'n2'], isUp, bootSeconds);
     await onConsole(
       lab,
       'n1',
@@ -121,7 +121,7 @@ describe('the server is killed', () => {
     await lab.killServe('SIGKILL');
     await delay(5000); // an outage that nodes notice: longer than a TCP retransmission
     await lab.restartServe();
-    const after = await until(directory, ['n1', 'n2'], (node) => isUp(node) && (node.lastSeen ?? 0) > Date.now() - 10_000, 120);
+    const after = await waitForNodes(directory, ['n1', 'n2'], (node) => isUp(node) && (node.lastSeen ?? 0) > Date.now() - 10_000, 120);
     expect(after.map(({ bootedAt }) => bootedAt)).toEqual(before.map(({ bootedAt }) => bootedAt));
     expect(after.map(({ address }) => address)).toEqual(before.map(({ address }) => address));
     const counted = Number(await onConsole(lab, 'n1', 'tail -n 1 /root/count'));
@@ -136,10 +136,10 @@ describe('the server is killed', () => {
 describe('a node that is reset', () => {
   it('finds its private tree as it left it', async () => {
     await onConsole(lab, 'n1', 'sync');
-    const [node] = await until(directory, ['n1'], isUp, 60);
+    const [node] = await waitForNodes(directory, ['n1'], isUp, 60);
     const before = node?.bootedAt ?? 0;
     await lab.power('n1', 'reset');
-    await until(directory, ['n1'], (node) => isUp(node) && (node.bootedAt ?? 0) > before, bootSeconds);
+    await waitForNodes(directory, ['n1'], (node) => isUp(node) && (node.bootedAt ?? 0) > before, bootSeconds);
     expect(await onConsole(lab, 'n1', 'cat /root/mark; ls /etc/debian_version /etc/issue 2>/dev/null | wc -l; ls /etc/issue.old')).toBe(
       'mine\n0\n/etc/issue.old',
     );

@@ -8,10 +8,10 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { findVersion, manifestOf } from '../../src/farm/images/stored-images.ts';
-import { versionOf } from '../../src/image/built.ts';
+import { versionOf } from '../../src/image/manifest.ts';
 import { parseMtree } from '../../src/image/formats/mtree.ts';
 import { labKernelArgs } from '../../src/lab/lab.ts';
-import { labProcessor } from '../../src/lab/qemu.ts';
+import { labCpuModel } from '../../src/lab/qemu.ts';
 import { imageBase } from '../../src/tree/image-base.ts';
 import { makeFarm } from '../support/farm-under-test.ts';
 
@@ -52,7 +52,7 @@ describe('a built image', () => {
     expect(image.manifest.lostAttributes).not.toContainEqual(expect.stringMatching(/bin\//));
   });
 
-  test('describes in its manifest what lies in its root, and more', () => {
+  test('has a manifest that covers its root, and more', () => {
     const entries = parseMtree(readFileSync(join(image.directory, 'root.mtree')));
     const byPath = new Map(entries.map((entry) => [entry.path, entry]));
     expect(imageBase('test/0', join(image.directory, 'root'), entries).objectCount).toBeGreaterThan(5000);
@@ -78,8 +78,8 @@ class Machine {
   private text = '';
   private readonly waiting = new Set<() => void>();
 
-  constructor(append: string, cards: readonly string[]) {
-    const args = ['-accel', 'tcg', '-cpu', labProcessor, '-m', '512', '-nographic', '-no-reboot', '-nodefaults', '-serial', 'stdio'];
+  constructor(append: string, nics: readonly string[]) {
+    const args = ['-accel', 'tcg', '-cpu', labCpuModel, '-m', '512', '-nographic', '-no-reboot', '-nodefaults', '-serial', 'stdio'];
     const kernel = [
       '-kernel',
       join(image.directory, 'kernel'),
@@ -88,7 +88,7 @@ class Machine {
       '-append',
       `console=tty0 ${labKernelArgs} ${append}`,
     ];
-    const devices = cards.flatMap((card, position) => ['-netdev', `user,id=n${position}`, '-device', `${card},netdev=n${position}`]);
+    const devices = nics.flatMap((nic, position) => ['-netdev', `user,id=n${position}`, '-device', `${nic},netdev=n${position}`]);
     this.child = spawn('qemu-system-x86_64', [...args, ...kernel, ...devices], { stdio: ['pipe', 'pipe', 'inherit'] });
     this.child.stdout?.on('data', (chunk: Buffer) => {
       this.text += chunk.toString('latin1');
@@ -96,7 +96,7 @@ class Machine {
     });
   }
 
-  /** Waits for text on the console and takes it and what stands before it away. */
+  /** Waits for `pattern` on the console and consumes output through the match. */
   async until(pattern: RegExp, seconds = 180): Promise<string> {
     return new Promise((resolve, reject) => {
       const check = (): void => {
@@ -131,8 +131,8 @@ describe('the initramfs', () => {
   let machine: Machine | undefined;
   afterEach(() => machine?.off());
 
-  test.each(['virtio-net-pci', 'e1000', 'e1000e', 'rtl8139', 'pcnet', 'vmxnet3'])('finds a %s card and gets an address', async (card) => {
-    machine = new Machine('farm.root=10.0.2.2:/none quiet', [card]);
+  test.each(['virtio-net-pci', 'e1000', 'e1000e', 'rtl8139', 'pcnet', 'vmxnet3'])('finds a %s NIC and gets an address', async (nic) => {
+    machine = new Machine('farm.root=10.0.2.2:/none quiet', [nic]);
     await machine.until(/farm: eth0 has 10\.0\.2\.15\/24 from 10\.0\.2\.2, router 10\.0\.2\.2/);
     await machine.until(/farm: mounting 10\.0\.2\.2:\/none/);
   });
@@ -158,21 +158,21 @@ describe('the initramfs', () => {
     expect(urls[1]).toMatch(/^\/stage\?stage=failed&mac=52:54:00:00:00:07&detail=.*Connection\+refused$/);
   });
 
-  test('uses the card that booted, whichever comes first', async () => {
-    const cards = ['e1000,mac=52:54:00:00:00:01', 'e1000,mac=52:54:00:00:00:02'];
-    machine = new Machine('BOOTIF=01-52-54-00-00-00-02 farm.root=10.0.2.2:/none quiet', cards);
+  test('uses the boot NIC regardless of probe order', async () => {
+    const nics = ['e1000,mac=52:54:00:00:00:01', 'e1000,mac=52:54:00:00:00:02'];
+    machine = new Machine('BOOTIF=01-52-54-00-00-00-02 farm.root=10.0.2.2:/none quiet', nics);
     await machine.until(/asking for an address on eth\d \(52:54:00:00:00:02\)/);
     await machine.until(/farm: eth\d has 10\.0\.2\.15/);
   });
 
-  test('tries every card when the one that booted is not there, and says so', async () => {
+  test('tries every NIC if the boot NIC is missing, and says so', async () => {
     machine = new Machine('BOOTIF=01-52-54-00-00-00-99 farm.root=10.0.2.2:/none quiet', ['virtio-net-pci']);
     await machine.until(/waiting for a network card with address 52:54:00:00:00:99/);
     await machine.until(/no card with a link has the address 52:54:00:00:00:99 of BOOTIF; every card is tried now/);
     await machine.until(/farm: eth0 has 10\.0\.2\.15/);
   });
 
-  test('waits for a card for ever without one, and tells so', async () => {
+  test('waits indefinitely if there is no NIC, and says so', async () => {
     machine = new Machine('farm.root=10.0.2.2:/none farm.console_login quiet', []);
     await machine.until(/waiting for a network card/);
     await machine.until(/no network card has a link; cards: /);
@@ -180,7 +180,7 @@ describe('the initramfs', () => {
     await machine.until(/waiting for a network card/);
   });
 
-  test('gives a shell on the console that asks for it, and goes on when it is left', async () => {
+  test('opens a shell on the requesting console, and continues when it exits', async () => {
     machine = new Machine('farm.shell quiet', ['virtio-net-pci']);
     await machine.until(/farm\.shell: press Enter/);
     machine.type('');

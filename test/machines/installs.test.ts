@@ -32,7 +32,7 @@ let server: FreshServer | undefined;
 beforeAll(() => {
   rmSync(scratch, { recursive: true, force: true });
   mkdirSync(packages, { recursive: true });
-  // Packing builds the program anew, which must not happen to the one that other tests run.
+  // Packing rebuilds the program, so use a copy to protect other tests.
   const sources = join(scratch, 'sources');
   const prepare = /* sh */ `set -e
 mkdir "$0" && git ls-files -z | xargs -0 cp --parents -t "$0" && cd "$0"
@@ -67,7 +67,7 @@ test.each(Object.entries(ways).slice(1))('on this machine, %s leads to a booted 
   expect(stdout).toMatch(isUp);
 });
 
-test('under systemd, farm init --yes gives the card its address and leaves a service that runs', async () => {
+test('under systemd, farm init --yes configures the interface and starts the service', async () => {
   const { run } = await freshWithPackages({ systemd: true });
   await run(`dpkg -i packages/farm_*.deb; until [ -S /run/systemd/private ]; do sleep 0.1; done; systemctl is-system-running --wait || true
     systemctl start systemd-networkd; ip link add eth1 type veth peer name pc; ip link set pc up`);

@@ -1,4 +1,4 @@
-// The virtual farm with real namespaces and real QEMU machines: what it starts, what one sees of it, and that nothing of it stays.
+// Tests lab startup, inspection and cleanup with real namespaces and QEMU.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { ipv4, mac } from '../../src/base/addresses.ts';
-import { sentence } from '../../src/base/errors.ts';
+import { errorMessage } from '../../src/base/errors.ts';
 import { attachConsole } from '../../src/lab/console.ts';
 import { waitForText } from '../../src/lab/follow.ts';
 import type { Lab, LabOptions } from '../../src/lab/lab.ts';
@@ -21,12 +21,12 @@ import { readSaved, writeSaved } from '../../src/lab/saved-lab.ts';
 
 const lacking = await requireNamespaces(['e1000', 'virtio-net-pci']).then(
   () => undefined,
-  (error: unknown) => sentence(error),
+  (error: unknown) => errorMessage(error),
 );
 const { CI } = process.env;
 if (lacking !== undefined && CI !== undefined) throw new Error(`the lab's tests cannot run: ${lacking}`);
 
-/** Stands for `farm serve`: listens where DHCP clients send, says that it is ready, and reports what it hears. */
+/** Fake `farm serve`: listens on the DHCP port, signals readiness and prints what it receives. */
 const server = `
 import { createSocket } from 'node:dgram';
 const socket = createSocket('udp4');
@@ -74,7 +74,7 @@ async function up(more: Partial<LabOptions> = {}) {
 
 const seconds = (count: number) => AbortSignal.timeout(count * 1000);
 
-/** A program of its own that starts a lab and then stays, so that a test can end it. Gives it and the first line it prints. */
+/** Starts a lab from a separate process that the test can kill. Returns the process and its first output line. */
 async function starter(program: string, args: readonly string[]) {
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
   let errors = '';
@@ -173,11 +173,11 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     await lab.power('n1', 'reset');
     const again = await waitForText(lab.consoleLog('n1'), /Booting from ROM[\s\S]*SeaBIOS/, seconds(30));
     expect(again?.[0]).toBeDefined();
-    expect(again?.[0]).not.toContain('Retrying'); // it started anew because it was reset
+    expect(again?.[0]).not.toContain('Retrying'); // restarted by the reset
     expect(await waitForText(lab.log, /machine\.reset/, seconds(10))).toBeDefined();
   });
 
-  test('a machine whose QEMU is killed is reported as stopped, with the reason, and the lab goes on', async () => {
+  test('a killed QEMU is reported as stopped with the reason, and the lab keeps running', async () => {
     freshDirectory();
     const lab = await up();
     await lab.exec('sh', ['-c', 'kill -9 $(pidof qemu-system-x86_64)']);
@@ -197,7 +197,7 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     expect(readFileSync(lab.serveLog, 'utf8').match(/closed/g)).toHaveLength(1);
   });
 
-  test('one types on a machine’s console and leaves it, and the machine goes on', async () => {
+  test('a machine keeps running after its console is used and detached', async () => {
     freshDirectory();
     const lab = await up();
     await waitForText(lab.consoleLog('n1'), /Press Ctrl-B for the iPXE command line/, seconds(60));
@@ -219,7 +219,7 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     await expect(attachConsole(lab, 'n1', new PassThrough(), output)).rejects.toMatchObject({ code: 'lab.console' });
   });
 
-  test('a saved machine goes on where it was, any number of times, and so does the lab that was saved', async () => {
+  test('a saved machine can be resumed repeatedly, and the saved lab keeps running', async () => {
     freshDirectory();
     const lab = await up({ machines: [...options().machines, { name: 'n2', mac: mac('52:54:00:11:00:02'), memoryMiB: 128, firmware: 'bios' }] });
     await lab.power('n2', 'off');
@@ -256,7 +256,7 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     });
   });
 
-  test('a lab that cannot be saved goes on', async () => {
+  test('a lab keeps running if saving fails', async () => {
     freshDirectory();
     const lab = await up();
     await expect(lab.save('/dev/full', async () => {})).rejects.toMatchObject({ code: 'lab.save' });
@@ -317,7 +317,7 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     expect(processesWith(directory)).toEqual([]);
   });
 
-  test('a kept lab goes on when the process that started it has ended', async () => {
+  test('a kept lab outlives the process that started it', async () => {
     freshDirectory();
     const { child } = await starter(process.execPath, [join(top, 'start.mjs'), JSON.stringify(options({ keep: true }))]);
     await once(child, 'close');
@@ -346,7 +346,7 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     await lab.exec('sh', ['-c', `while test -e /proc/${pid}; do :; done`], { signal: seconds(20) });
   });
 
-  test('a server that ends before it is ready is quoted, and nothing stays', async () => {
+  test('a server that exits early has its output reported, and everything is cleaned up', async () => {
     freshDirectory();
     const serve = { command: process.execPath, args: ['-e', 'console.error("port 67 is taken"); process.exit(2)'] };
     await expect(startLab(options({ serve }))).rejects.toMatchObject({ code: 'lab.serve', message: expect.stringContaining('port 67 is taken') });
@@ -355,7 +355,7 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     expect(findLab(directory)).toBeUndefined();
   });
 
-  test('starting can be broken off', async () => {
+  test('startup can be aborted', async () => {
     freshDirectory();
     const serve = { command: process.execPath, args: ['-e', 'console.log("reading the image"); setInterval(() => {}, 1000)'] };
     const abort = new AbortController();
@@ -426,7 +426,7 @@ async function typeAt(lab: Lab, prompt: string, keys: string, answer: RegExp): P
   socket.destroy();
 }
 
-/** Settles when `path` is there, as told by its directory's changes. */
+/** Watches the directory until `path` exists. */
 async function waitUntilExists(path: string): Promise<void> {
   const { watch } = await import('node:fs');
   const parent = join(path, '..');

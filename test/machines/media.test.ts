@@ -19,9 +19,9 @@ async function firstRequest(args: readonly string[]): Promise<string> {
   await new Promise<void>((ready) => server.listen(0, '127.0.0.1', ready));
   const { port } = server.address() as AddressInfo;
   const net = `user,id=n,restrict=on,guestfwd=tcp:10.0.2.100:80-tcp:127.0.0.1:${port}`;
-  // The card has no boot ROM: its firmware cannot boot from the network.
-  const card = ['-netdev', net, '-device', 'e1000,netdev=n,mac=52:54:00:12:34:56,romfile='];
-  const machine = spawn('qemu-system-x86_64', ['-m', '256', '-display', 'none', '-nodefaults', '-vga', 'std', ...card, ...args], { stdio: 'inherit' });
+  // The NIC has no boot ROM, so the firmware cannot netboot.
+  const nic = ['-netdev', net, '-device', 'e1000,netdev=n,mac=52:54:00:12:34:56,romfile='];
+  const machine = spawn('qemu-system-x86_64', ['-m', '256', '-display', 'none', '-nodefaults', '-vga', 'std', ...nic, ...args], { stdio: 'inherit' });
   const ended = new Promise<never>((_, reject) => machine.once('exit', (code) => reject(new Error(`QEMU ended with ${code}`))));
   try {
     return await Promise.race([
@@ -42,7 +42,7 @@ test.each<[MediaKind, string, (image: string) => readonly string[]]>([
   ['iso', 'a BIOS', (image) => ['-cdrom', image]],
   ['usb', 'UEFI', (image) => [...uefi, '-device', 'qemu-xhci', '-drive', `file=${image},if=none,id=s,format=raw`, '-device', 'usb-storage,drive=s']],
   ['iso', 'UEFI', (image) => [...uefi, '-cdrom', image]],
-])('a %s starts %s, which asks for the menu of its card', async (kind, _, args) => {
+])('a %s starts %s, which requests the menu for its NIC', async (kind, _, args) => {
   if (network === undefined) throw new Error('no network');
   const image = join(directory, `${kind}.img`);
   await makeMedium(kind, farm, network, image);

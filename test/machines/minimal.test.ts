@@ -2,9 +2,9 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { ImageManifest } from '../../src/image/built.ts';
+import type { ImageManifest } from '../../src/image/manifest.ts';
 import type { Lab } from '../../src/lab/lab.ts';
-import { farm, labOf, makeFarm, onConsole, until } from '../support/farm-under-test.ts';
+import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 
 const bootSeconds = 200;
 
@@ -40,7 +40,7 @@ describe('the minimal image', () => {
   });
 
   it('boots machines of 256 MB, by NFS and in memory, and says that they are up', async () => {
-    const nodes = await until(directory, ['n1', 'n2'], isUp, bootSeconds);
+    const nodes = await waitForNodes(directory, ['n1', 'n2'], isUp, bootSeconds);
     for (const { detail } of nodes) expect(detail).toMatch(/^busybox, Linux 6\.\S+-amd64$/);
     for (const [name, type] of [
       ['n1', 'nfs'],
@@ -52,12 +52,12 @@ describe('the minimal image', () => {
     }
   });
 
-  it('boots as a command in it has left it, and a node that runs goes on as it was', async () => {
-    const before = await until(directory, ['n1'], isUp, 10);
+  it('boots with the changes made by a command, while running nodes are unaffected', async () => {
+    const before = await waitForNodes(directory, ['n1'], isUp, 10);
     farm(directory, 'image', 'exec', 'minimal', '--', 'sh', '-c', 'echo changed >/etc/changed; rm /etc/os-release');
     expect(await onConsole(lab, 'n1', 'ls /etc/changed 2>&1 | wc -l; cat /etc/os-release | wc -l')).toMatch(/^1\n[1-9]/);
     await lab.power('n1', 'reset');
-    await until(directory, ['n1'], (node) => isUp(node) && (node.bootedAt ?? 0) > (before[0]?.bootedAt ?? 0), bootSeconds);
+    await waitForNodes(directory, ['n1'], (node) => isUp(node) && (node.bootedAt ?? 0) > (before[0]?.bootedAt ?? 0), bootSeconds);
     expect(await onConsole(lab, 'n1', 'cat /etc/changed; ls /etc/os-release 2>/dev/null | wc -l')).toBe('changed\n0');
     farm(directory, 'image', 'rollback', 'minimal');
   });

@@ -5,7 +5,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ip, makeSpaces, removeSpaces } from '../interop/namespaces.ts';
+import { ip, makeSpaces, removeNamespaces } from '../interop/namespaces.ts';
 import { command, farm, makeFarm } from '../support/farm-under-test.ts';
 import { Guest } from '../support/guest.ts';
 
@@ -53,11 +53,11 @@ beforeAll(async () => {
 afterAll(async () => {
   await guest?.off();
   if (server !== undefined) await kill(server);
-  removeSpaces([space]);
+  removeNamespaces([space]);
 });
 
-/** Makes the client forget what it has read and seen: what follows is the server's. */
-const forget = 'sync; echo 3 > /proc/sys/vm/drop_caches';
+/** Forces later reads to go to the server. */
+const dropCaches = 'sync; echo 3 > /proc/sys/vm/drop_caches';
 
 /** perl: shares the file's second page with the kernel and lets read(2) write into it. System calls by their numbers on x86-64. */
 const mapped = `perl -e 'open F, "+<", "mapped"; my $at = syscall 9, 0, 8192, 3, 1, fileno F, 0; pipe R, W; syswrite W, "through memory"; syscall 0, fileno R, $at + 5000, 14'`;
@@ -70,24 +70,24 @@ const operations: readonly (readonly [sentence: string, lines: string, says: str
   [
     'devices, a FIFO and a socket are what they are',
     `mknod c c 10 200; mknod b b 8 17; mkfifo p; perl -MSocket -e 'socket S, AF_UNIX, SOCK_STREAM, 0; bind S, pack_sockaddr_un "s"'
-     ${forget}; stat -c '%F %Hr:%Lr' c b; stat -c %F p s`,
+     ${dropCaches}; stat -c '%F %Hr:%Lr' c b; stat -c %F p s`,
     'character special file 10:200\nblock special file 8:17\nfifo\nsocket',
   ],
   [
     'a file with holes reads as zeros where nothing was written',
-    `truncate -s 1G f; printf end | dd of=f bs=1 seek=1073741821 conv=notrunc status=none; ${forget}
+    `truncate -s 1G f; printf end | dd of=f bs=1 seek=1073741821 conv=notrunc status=none; ${dropCaches}
      stat -c %s f; tail -c 3 f; head -c 1000000 f | tr -d '\\0' | wc -c`,
     '1073741824\nend0',
   ],
   [
     'a file is cut and grown with zeros',
-    `printf 0123456789 > f; truncate -s 4 f; truncate -s 8 f; ${forget}; od -An -c f`,
+    `printf 0123456789 > f; truncate -s 4 f; truncate -s 8 f; ${dropCaches}; od -An -c f`,
     '0   1   2   3  \\0  \\0  \\0  \\0',
   ],
   // Times are unsigned in both versions and the client knows it: what is before 1970 becomes 1970 (fs/nfs/super.c, s_time_min).
   [
     'a time after 2038 is kept, one before 1970 becomes 1970',
-    `touch -d @4102444800 late; touch -d @-9 early; ${forget}; stat -c %Y late early`,
+    `touch -d @4102444800 late; touch -d @-9 early; ${dropCaches}; stat -c %Y late early`,
     '4102444800\n0',
   ],
   [
@@ -95,11 +95,11 @@ const operations: readonly (readonly [sentence: string, lines: string, says: str
     `long=$(printf '%0255d' 7); echo long > $long; cat $long; ls | wc -c; touch 0$long 2>&1 | grep -o 'name too long'`,
     'long\n256\nname too long',
   ],
-  ['a name is any bytes', `touch "$(printf 'a\\377\\001\\nx')"; ${forget}; ls | od -An -tx1 | tr -d ' \\n'`, '61ff010a780a'],
+  ['a name is any bytes', `touch "$(printf 'a\\377\\001\\nx')"; ${dropCaches}; ls | od -An -tx1 | tr -d ' \\n'`, '61ff010a780a'],
   ['a file that is open is there after its last name is gone', 'echo still > f; exec 5< f; rm f; cat <&5; exec 5<&-; ls -A', 'still'],
   [
     'a directory of 500 names is listed whole, and emptied while it is read',
-    `mkdir many; perl -e 'for (1..500) { open F, ">", sprintf "many/%04d-%s", $_, "n" x ($_ % 90) }'; ${forget}
+    `mkdir many; perl -e 'for (1..500) { open F, ">", sprintf "many/%04d-%s", $_, "n" x ($_ % 90) }'; ${dropCaches}
      ls many | wc -l; ls many | cut -c 1-4 | sort -u | wc -l; rm -r many; ls`,
     '500\n500',
   ],
@@ -111,12 +111,12 @@ const operations: readonly (readonly [sentence: string, lines: string, says: str
   ['only one creates exclusively', '(set -C; echo 1 > f && echo first; echo 2 > f) 2>/dev/null || echo refused; cat f', 'first\nrefused\n1'],
   [
     'what is written through a mapping arrives',
-    `head -c 8192 /dev/zero > mapped; ${mapped}; ${forget}; dd if=mapped bs=1 skip=5000 count=14 status=none; stat -c %s mapped`,
+    `head -c 8192 /dev/zero > mapped; ${mapped}; ${dropCaches}; dd if=mapped bs=1 skip=5000 count=14 status=none; stat -c %s mapped`,
     'through memory8192',
   ],
   [
     'owners and modes are set, and set-id bits go with the owner',
-    `touch f; chmod 6755 f; stat -c %a f; chown 12:34 f; stat -c '%u:%g %a' f; mkdir d; chmod 3777 d; ${forget}; stat -c %a d`,
+    `touch f; chmod 6755 f; stat -c %a f; chown 12:34 f; stat -c '%u:%g %a' f; mkdir d; chmod 3777 d; ${dropCaches}; stat -c %a d`,
     '6755\n12:34 755\n3777',
   ],
   ['what is not empty is not removed', 'mkdir -p d/e; rmdir d 2>&1 | grep -o "not empty"; rm -r d; ls', 'not empty'],
@@ -142,18 +142,18 @@ describe.each([3, 2])("Linux' client of version %i", (version) => {
     expect(await guest.run(`mkdir ${own} && cd ${own}; ${lines}\ncd /; rm -r ${own}`)).toBe(says);
   });
 
-  it('notices of a server that is killed only that it waits', async () => {
+  it('only stalls while the server is killed', async () => {
     const from = '/usr/lib/x86_64-linux-gnu/perl-base';
-    // The complaints of cp come last, where the report of a failure shows them.
+    // Print cp's errors last, where a failure report shows them.
     const copied = guest.run(`cp -av ${from} ${root}/root/${version} 2> /complaints; cat /complaints; echo copied`, 120);
     await guest.printed(/(.*' -> '.*\r?\n){60}/);
     await kill(server);
     server = await serve();
     expect(await copied).toMatch(/'\ncopied$/);
-    expect(await guest.run(`${forget}; diff -r ${from} ${root}/root/${version}/perl-base && echo the same`)).toBe('the same');
+    expect(await guest.run(`${dropCaches}; diff -r ${from} ${root}/root/${version}/perl-base && echo the same`)).toBe('the same');
   });
 
-  it.each([1, 2])('gets no error for a change of names that a killed server has made and not answered (%i)', async () => {
+  it.each([1, 2])('gets no error for a directory change that a killed server applied but did not acknowledge (%i)', async () => {
     const changed = guest.run(`cd ${root}/root/${version}; perl -e '${namesChange}'; cd /`, 120);
     await guest.printed(/under way\r?\n/);
     await kill(server);

@@ -1,6 +1,6 @@
 // What nodes do for one another, in real kernels: /hpc, /mfs, jobs that move, spread and outlive machines. All on one lab.
 import { afterAll, beforeAll, describe } from 'vitest';
-import { together } from '../support/saved-nodes.ts';
+import { ciNodeOptions } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
 import { checkpointsWork } from './nodes/checkpoints.ts';
 import { hpcWorks } from './nodes/hpc.ts';
@@ -14,7 +14,7 @@ beforeAll(async () => {
   three = await startThreeNodes('nodes-test', {
     files: () => mfsScripts,
     programs: [new URL('../support/hpc-node.ts', import.meta.url), new URL('../support/mfs-node.ts', import.meta.url)],
-    ...together,
+    ...ciNodeOptions,
   });
 }, 1_500_000);
 

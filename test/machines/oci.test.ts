@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Lab } from '../../src/lab/lab.ts';
 import { layerTar, writeLayout } from '../support/container-layout.ts';
-import { farm, labOf, makeFarm, onConsole, until } from '../support/farm-under-test.ts';
+import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 import { layerOfImage } from '../support/image-layers.ts';
 
 const bootSeconds = 200;
@@ -13,7 +13,7 @@ let directory: string;
 let lab: Lab;
 let told: string;
 
-/** What no container has: a kernel, device files and a host's own names. What it has instead: leftovers of whoever ran it. */
+/** Writes a typical container: no kernel, device files or host names, but runtime leftovers. */
 function writeContainer(layout: string, image: string): void {
   const isContainers = (path: string): boolean =>
     !/^(boot|dev|proc|sys|run|tmp|usr\/lib\/modules)(\/|$)|^etc\/(machine-id|hostname|resolv\.conf|fstab)$/.test(path);
@@ -52,20 +52,20 @@ afterAll(async () => {
 });
 
 describe('a container image', () => {
-  it('is imported with nothing to complain of', () => {
+  it('is imported without warnings', () => {
     expect(told).not.toContain('note:');
     expect(told).toMatch(/image container [0-9a-f]{12}, kernel 6\.\S+-amd64/);
   });
 
   it('boots to a node of the cluster', async () => {
-    const [node] = await until(directory, ['n1'], ({ stage, agent }) => stage === 'up' && agent !== undefined, bootSeconds);
+    const [node] = await waitForNodes(directory, ['n1'], ({ stage, agent }) => stage === 'up' && agent !== undefined, bootSeconds);
     expect(node?.agent?.hostname).toBe('n1');
     expect(await onConsole(lab, 'n1', 'findmnt -nro FSTYPE /; cat /etc/hostname; cat /proc/1/comm; systemctl --failed --no-legend --plain')).toBe(
       'nfs\nn1\nsystemd',
     );
   });
 
-  it('is there as its layers have it, with modules of the kernel that it got', async () => {
+  it('matches its layers, plus the modules of the added kernel', async () => {
     expect(await onConsole(lab, 'n1', '/opt/tool; ls /opt /usr/lib/modules | tr "\\n" " "; stat -c "%a %u %g" /opt/tool /usr/bin/su')).toMatch(
       /^from the container\n\/opt: tool {2}\/usr\/lib\/modules: 6\.\S+-amd64 4755 7 8\n4755 0 0$/,
     );

@@ -4,9 +4,9 @@ import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import { dragTo, notice, openBrowser, type PageBrowser, press, tile } from '../support/browser.ts';
-import { farm, top, until } from '../support/farm-under-test.ts';
-import { together } from '../support/saved-nodes.ts';
+import { dragTo, expectNotice, openBrowser, type PageBrowser, press, tile } from '../support/browser.ts';
+import { farm, top, waitForNodes } from '../support/farm-under-test.ts';
+import { ciNodeOptions } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
 
 let three: ThreeNodes;
@@ -17,7 +17,7 @@ const counter = (node: string) => page.getByRole('button', { name: `sh of root o
 const cable = (state: 'up' | 'down') => three.lab.exec('ip', ['link', 'set', 'labtap1', state]);
 
 beforeAll(async () => {
-  three = await startThreeNodes('page-test', together);
+  three = await startThreeNodes('page-test', ciNodeOptions);
   appendFileSync(join(three.directory, 'farm.yaml'), 'users:\n  ann: { uid: 1001 }\n');
   writeFileSync(join(three.directory, 'room.txt'), 'n1 n2 n3\n');
   browser = await openBrowser(three.directory);
@@ -46,9 +46,9 @@ it('drags a running counter from n1 to n2 and home, and no number is missing or 
   await three.on('n1', 'for i in 1 2; do mosrun -h sleep 3600 < /dev/null & done');
   await three.on('n1', `mosrun -L sh -c 'i=0; until [ -e /run/enough ]; do i=$((i+1)); echo $i; sleep 0.2; done' > /run/count < /dev/null & P=$!`);
   await three.on('n1', 'until [ -s /run/count ]; do sleep 0.5; done');
-  await until(three.directory, ['n1', 'n2'], ({ agent }) => agent?.counts.alive === 2, 120);
+  await waitForNodes(three.directory, ['n1', 'n2'], ({ agent }) => agent?.counts.alive === 2, 120);
   await dragTo(counter('n1'), tile(page, 'n2'));
-  await notice(page, 'The job runs on n2 now');
+  await expectNotice(page, 'The job runs on n2 now');
   expect(await three.on('n1', 'cat /hpc/jobs/$P/where')).toBe('2');
   await tile(page, 'n2').click({ position: { x: 20, y: 15 } });
   await page.getByRole('status').getByRole('button').waitFor({ state: 'detached' });
@@ -62,7 +62,7 @@ it('drags a running counter from n1 to n2 and home, and no number is missing or 
     await page.screenshot({ path: join(process.env['UPDATE_GOLDEN'] === undefined ? three.directory : join(top, 'docs'), `page-${colorScheme}.png`) });
   }
   await dragTo(counter('n2'), { x: 300, y: 550 });
-  await notice(page, 'The job runs on n1 now');
+  await expectNotice(page, 'The job runs on n1 now');
   const counted = 'N=$(wc -l < /run/count); [ $N -gt 5 ] && seq $N | cmp - /run/count && echo each once';
   expect(await three.on('n1', `touch /run/enough; wait $P; echo status $?; ${counted}`)).toBe('status 0\neach once');
 });
@@ -80,24 +80,24 @@ it('sees a pulled cable, as farm doctor does, and sees it plugged in again', asy
   await tile(page, 'n2', 'n2, up').waitFor();
 });
 
-it('shuts a machine down, switches it on, and lets it in when it has become a stranger', async () => {
+it('shuts a machine down, powers it on, and registers it again once it is unknown', async () => {
   const state = async () => (await three.lab.status()).machines.find(({ name }) => name === 'n3')?.state;
   await tile(page, 'n3', 'n3, up').waitFor();
   await press(page, 'n3', 'Shut down');
-  await notice(page, 'shutdown is ordered');
+  await expectNotice(page, 'shutdown is ordered');
   await expect.poll(state, { timeout: 300_000, interval: 1000 }).toBe('stopped');
   await press(page, 'n3', 'Switch on');
-  await notice(page, 'on is ordered');
+  await expectNotice(page, 'on is ordered');
   await page.getByRole('button', { name: /^n3, (kernel|root|agent|up)/ }).waitFor();
   await press(page, 'n3', 'Cut power');
-  await notice(page, 'off is ordered');
+  await expectNotice(page, 'off is ordered');
   await expect.poll(state, { timeout: 60_000 }).toBe('stopped');
   farm(three.directory, 'node', 'remove', 'n3');
   const form = page.getByRole('form', { name: 'Let 52:54:00:aa:02:03 in' });
   await form.getByLabel('Name').fill('window');
   await three.lab.power('n3', 'on');
   await form.getByRole('button').click();
-  await notice(page, 'window is in the farm');
+  await expectNotice(page, 'window is in the farm');
   await three.lab.power('n3', 'reset');
   await expect.poll(() => farm(three.directory, 'status'), { timeout: 300_000, interval: 2000 }).toMatch(/^window .* (root|agent|up) /m);
 });

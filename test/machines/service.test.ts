@@ -1,11 +1,10 @@
-// The Debian package on a Debian 13 whose first program is systemd: the service started, stopped, crashed and begun by its sockets, with a DHCP client of busybox to
-// say whether it answers. The machine's network is all its own: a card of the server's and one of a client's in a namespace.
+// Tests the Debian package under systemd on Debian 13: start, stop, crash and socket activation, checked with udhcpc. The network is internal: a server interface, and a client interface in a namespace.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ip, makeSpaces, removeSpaces } from '../interop/namespaces.ts';
+import { ip, makeSpaces, removeNamespaces } from '../interop/namespaces.ts';
 import { makeFarm } from '../support/farm-under-test.ts';
 import { Guest } from '../support/guest.ts';
 
@@ -13,7 +12,7 @@ const top = fileURLToPath(new URL('../..', import.meta.url));
 const space = `service${process.pid % 10_000}`;
 const mac = '52:54:00:dd:00:02';
 
-/** Seconds. An emulated Node.js alone takes ten to begin where others want the processors, too. */
+/** Seconds. Emulated Node.js alone takes ten to start on a busy host. */
 const slow = 150;
 
 let guest: Guest;
@@ -49,12 +48,12 @@ END
 
 afterAll(async () => {
   await guest?.off();
-  removeSpaces([space]);
+  removeNamespaces([space]);
 });
 
 /** What the client in the namespace is given. */
-async function leased(card = 'c0'): Promise<string> {
-  return guest.run(`ip netns exec client /busybox udhcpc -i ${card} -n -q -f -t ${slow / 2} -T 2 -s /root/bound 2>/dev/null`, slow);
+async function leased(nic = 'c0'): Promise<string> {
+  return guest.run(`ip netns exec client /busybox udhcpc -i ${nic} -n -q -f -t ${slow / 2} -T 2 -s /root/bound 2>/dev/null`, slow);
 }
 
 async function shown(...names: readonly string[]): Promise<readonly string[]> {
@@ -63,9 +62,9 @@ async function shown(...names: readonly string[]): Promise<readonly string[]> {
   return names.map((name) => values.get(name) ?? '');
 }
 
-/** Until systemd says so of the service. */
+/** Waits until the service meets `condition`. */
 async function until(condition: string): Promise<void> {
-  // In a shell of its own, which may end. Each question takes the emulated processor from what is waited for.
+  // Runs in a subshell, which may exit. Each poll takes emulated CPU time from the service.
   await guest.run(
     `(i=0; until ${condition}; do i=$((i+1)); [ $i -lt 100 ] || { journalctl -u farm -n 30 --no-pager | cut -c1-250; exit 1; }; sleep 1; done)`,
     slow,
@@ -73,7 +72,7 @@ async function until(condition: string): Promise<void> {
 }
 
 describe('the packaged service under systemd', () => {
-  it('is installed, and started by nobody; without a farm it says what it misses', async () => {
+  it('is installed but not started, and reports a missing farm', async () => {
     expect(await guest.run('cat /proc/1/comm; dpkg -i --force-depends /root/farm.deb >/root/dpkg 2>&1; dpkg -s farm | grep ^Status', slow)).toBe(
       'systemd\nStatus: install ok installed',
     );
@@ -82,7 +81,7 @@ describe('the packaged service under systemd', () => {
     expect(await guest.run('systemctl start farm 2>&1 || systemctl status farm | cat')).toMatch(/[Aa]ssert/);
   });
 
-  it('is started when it answers, and not before', async () => {
+  it('counts as started only once it responds', async () => {
     await guest.run(
       `farm init /srv/farm --name lab --interface farm0 --address 10.44.0.1/24 --range 10.44.0.10-10.44.0.99 >/dev/null
        sed -i 's/^nodes:.*/nodes:/; /^ *shared:/d' /srv/farm/farm.yaml
@@ -106,12 +105,12 @@ describe('the packaged service under systemd', () => {
     expect(await shown('MainPID')).toEqual(before);
   });
 
-  it('is begun again when it is killed, and when somebody wants it', async () => {
+  it('restarts after a kill and on request', async () => {
     const [first] = await shown('MainPID');
     await guest.run(`kill -KILL ${first}`);
     await until(`[ "$(systemctl show farm -p NRestarts --value)" -ge 1 ] && systemctl -q is-active farm`);
     expect(await leased()).toBe('10.44.0.77 from 10.44.0.1');
-    // Its processes ended with it: systemd waits for all of a service before it begins it again.
+    // Its children exited too; systemd waits for all of them before restarting.
     expect(await guest.run(`journalctl -u farm -o cat | grep -c 'timed out\\|Killing process' || true`)).toBe('0');
     const [second, restarts] = await shown('MainPID', 'NRestarts');
     expect(restarts).toBe('1');
@@ -126,7 +125,7 @@ describe('the packaged service under systemd', () => {
 });
 
 describe('the units of farm unit', () => {
-  it('run the server as a user with the rights that it needs', async () => {
+  it('run the server as a user with the required capabilities', async () => {
     await guest.run(
       `useradd --system farm; chown -R farm: /srv/farm
        farm -C /srv/farm unit --user farm > /etc/systemd/system/farm.service
@@ -139,14 +138,14 @@ describe('the units of farm unit', () => {
     await guest.run('systemctl stop farm', slow);
   });
 
-  it('open the sockets for one without, which the first packet begins', async () => {
+  it('socket-activate an unprivileged server on the first packet', async () => {
     await guest.run(
       `systemctl start rpcbind.socket
        farm -C /srv/farm unit --sockets --out /etc/systemd/system >/dev/null
        systemctl enable --now farm.socket farm-portmap.socket farm-dhcp-main.socket 2>/dev/null || true`,
       slow,
     );
-    // rpcbind has port 111: the rest goes on.
+    // rpcbind holds port 111; the other sockets still work.
     const states = 'systemctl is-active farm.socket farm-portmap.socket farm-dhcp-main.socket || true';
     expect(await guest.run(states)).toBe('active\nfailed\nactive');
     expect(await guest.run(`systemctl stop rpcbind.socket rpcbind.service; systemctl start farm-portmap.socket; ${states}`)).toBe('active\nactive\nactive');
@@ -162,7 +161,7 @@ describe('the units of farm unit', () => {
     );
   });
 
-  it('end with the package, and leave the farm', async () => {
+  it('stop when the package is removed, leaving the farm', async () => {
     await guest.run(
       "systemctl stop 'farm*.socket'; rm /etc/systemd/system/farm.service; systemctl daemon-reload; dpkg -r farm >/root/dpkg 2>&1 || { cat /root/dpkg; false; }",
       slow,

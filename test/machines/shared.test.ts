@@ -8,11 +8,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseDocument } from 'yaml';
 import { mac } from '../../src/base/addresses.ts';
 import type { Lab } from '../../src/lab/lab.ts';
-import { farm, labOf, makeFarm, onConsole, until } from '../support/farm-under-test.ts';
+import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 
 /** Two emulated machines share two cores with the server; a boot alone takes a third of this. */
 const bootSeconds = 300;
-/** The grace period of locks has 50. */
+/** The lock grace period is 50 s. */
 const graceSeconds = 120;
 
 const macs = { n1: mac('52:54:00:cc:00:01'), n2: mac('52:54:00:cc:00:02') };
@@ -50,7 +50,7 @@ beforeAll(async () => {
   lab = await labOf(directory, {
     machines: Object.entries(macs).map(([name, address]) => ({ name, mac: address, memoryMiB: name === 'n2' ? 768 : 512, firmware: 'bios' as const })),
   });
-  await until(directory, ['n1', 'n2'], isUp, bootSeconds);
+  await waitForNodes(directory, ['n1', 'n2'], isUp, bootSeconds);
 });
 
 afterAll(async () => {
@@ -84,7 +84,7 @@ describe('two nodes with the same shared paths', () => {
     expect(readFileSync(join(directory, 'shared', 'home', 'alice', 'letter'), 'utf8')).toBe('from n1\nfrom n2\n');
   });
 
-  it('are root where the profile says so, and nobody elsewhere; what is read-only stays as it is', async () => {
+  it('squash root unless the profile says otherwise, and cannot change read-only paths', async () => {
     expect(await onConsole(lab, 'n1', 'touch /srv/data/x 2>&1; touch /opt/x 2>&1; ls /opt /srv/data')).toBe(
       "touch: cannot touch '/srv/data/x': Permission denied\ntouch: cannot touch '/opt/x': Read-only file system\n/opt:\n\n/srv/data:",
     );
@@ -140,7 +140,7 @@ describe('a job on the other node', () => {
 const attempt = 'flock -n /home/lock true && echo free || echo held';
 
 describe('a lock of one node', () => {
-  it('keeps the other out, and is nothing to who mounted with nolock', async () => {
+  it('excludes the other node, except on a nolock mount', async () => {
     await onConsole(lab, 'n1', 'flock /home/lock sleep 3600 & sleep 2');
     expect(await onConsole(lab, 'n1', attempt)).toBe('held');
     expect(await onConsole(lab, 'n2', attempt)).toBe('held');
@@ -149,7 +149,7 @@ describe('a lock of one node', () => {
     await onConsole(lab, 'n2', 'umount /mnt; rm -f /run/got; flock /home/lock touch /run/got & sleep 1');
   });
 
-  it('is still its own when the server was killed and started again', async () => {
+  it('survives a server kill and restart', async () => {
     await lab.killServe('SIGKILL');
     await lab.restartServe();
     const { reclaimed } = await untilLogged('nlm.grace-over', graceSeconds);
@@ -157,12 +157,12 @@ describe('a lock of one node', () => {
     expect(await onConsole(lab, 'n2', `${attempt}; ls /run/got 2>&1 | grep -c cannot`)).toBe('held\n1');
   });
 
-  it('is free when the node is reset and boots: who waits has it', async () => {
+  it('passes to a waiter when the node reboots', async () => {
     await lab.power('n1', 'reset');
     await untilLogged('nlm.freed', bootSeconds);
     expect(logged('nlm.freed').at(-1)).toMatchObject({ client: '10.11.0.11', locks: 1, why: 'it boots' });
     expect(await onConsole(lab, 'n2', 'for i in $(seq 60); do [ -e /run/got ] && break; sleep 1; done; ls /run/got')).toBe('/run/got');
-    await until(directory, ['n1'], isUp, bootSeconds);
+    await waitForNodes(directory, ['n1'], isUp, bootSeconds);
     expect(await onConsole(lab, 'n1', attempt)).toBe('free');
   });
 

@@ -1,9 +1,9 @@
-// Fork and forget, on three machines: programs that no mosrun has started spread by themselves, also from a closed home, and guests give way to people and to a shutdown.
+// Fork and forget on three machines: plain programs spread automatically, even from a private home directory, and guests yield to console users and shutdown.
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseDocument } from 'yaml';
-import { together } from '../support/saved-nodes.ts';
+import { ciNodeOptions } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
 import { lockScripts, locksHold } from './nodes/locks.ts';
 
@@ -30,7 +30,7 @@ syswrite($device, pack("qqSSl", 0, 0, @$_)) or die for [1, 42, 1], [0, 0, 0], [1
 };
 
 beforeAll(async () => {
-  three = await startThreeNodes('spreading-test', { files: () => ({ ...files, ...lockScripts }), ...together });
+  three = await startThreeNodes('spreading-test', { files: () => ({ ...files, ...lockScripts }), ...ciNodeOptions });
   chmodSync(three.home, 0o1777);
   await n1('install -d -o 1000 -g 1000 -m 700 /home/ada');
   const config = join(three.directory, 'farm.yaml');
@@ -49,7 +49,7 @@ afterAll(async () => {
 const places = async (): Promise<readonly string[]> => (await n1('sleep 2; cat $(printf "/hpc/jobs/%s/where " $LOOPS)')).split('\n');
 const patiently = { timeout: 400_000, interval: 1000 };
 
-test('six loops that are typed at a console spread over three nodes, leave for a person, and end with the right output', async () => {
+test('six loops typed at a console spread over three nodes, yield to a user, and print the right output', async () => {
   await n1('rm -f /run/enough; LOOPS=; for n in 1 2 3 4 5 6; do loop > /run/loop.$n & LOOPS="$LOOPS $!"; done');
   const began = Date.now();
   await expect.poll(async () => new Set(await places()), patiently).toEqual(new Set(['0', '2', '3']));
@@ -65,7 +65,7 @@ test('six loops that are typed at a console spread over three nodes, leave for a
   await three.on('n2', 'until [ "$(cat /hpc/admin/block)" = 0 ]; do sleep 1; done; journalctl -u farm-agent -o cat | grep -q person.left', 180);
 }, 1_200_000);
 
-test('why says of any process what holds it, and migrate refuses a daemon', async () => {
+test('`why` reports the blocker of any process, and `migrate` refuses a daemon', async () => {
   expect(await n1('sleep 1000 & why $!; kill $!')).toMatch(/^process \d+ \(sleep\) runs here.*\nit stays for now: it has not been computing for 3 s/);
   expect(await n1('migrate $(pgrep -o systemd-journal) 3 2>&1; echo status $?')).toMatch(/is a daemon.*status 2$/s);
 });
@@ -86,7 +86,7 @@ test('an agent knows the kernel of its node, not that of the machine that has bu
   expect(told).toBe(real);
 });
 
-test('the memory of a large job goes ahead while the job runs on', async () => {
+test('a large job is pre-copied while it runs', async () => {
   const job = `mosrun -L -h perl -e '$memory = "x" x 12e6; 1 until -e "/run/enough"'`;
   const measured = `until grep -q '"memory":[0-9]\\{8\\}' /hpc/jobs/$P/info; do sleep 1; done 2> /dev/null`;
   await n1(`rm -f /run/enough; ${job} & P=$!; ${measured}; migrate $P n2; touch /run/enough; wait $P`, 300);

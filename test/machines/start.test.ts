@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { loadFarm } from '../../src/farm/config/config.ts';
-import { farm, until } from '../support/farm-under-test.ts';
+import { farm, waitForNodes } from '../support/farm-under-test.ts';
 import { followStartPage, pcs, type Room } from '../support/start-page.ts';
 import { sitAt } from '../support/user-at-console.ts';
 
@@ -19,7 +19,7 @@ afterAll(async () => {
 
 const on = (nodes: string, line: string): string => farm(room.directory, 'ssh', '--fold', nodes, '--', line).trim();
 
-it("leaves the card's address where ifupdown finds it at the next boot", async () => {
+it('persists the interface address for ifupdown', async () => {
   const addresses = await room.lab.exec('sh', ['-c', 'ifdown -a && ip -br -4 address show eth1 && ifup -a && ip -br -4 address show eth1']);
   expect(addresses.toString()).toMatch(/^eth1 +\w+ +10\.11\.0\.1\/24 *\n$/);
 });
@@ -28,7 +28,7 @@ it('lets a pupil log in with the password of the slip, in a home that jobs on th
   const password = [...room.shown.matchAll(/login: +jmueller\n +password: +(\S+)/g)].at(-1)?.[1];
   const hash = loadFarm(room.directory).users.find(({ name }) => name === 'jmueller')?.password ?? 'none';
   await expect.poll(() => on('n1', 'getent shadow jmueller || true'), { timeout: 180_000, interval: 2000 }).toContain(hash);
-  await until(room.directory, pcs, ({ agent }) => agent?.takesJobs === true && agent.counts.alive === 1, 180);
+  await waitForNodes(room.directory, pcs, ({ agent }) => agent?.takesJobs === true && agent.counts.alive === 1, 180);
   const pupil = sitAt(room.lab, 'n1');
   try {
     await pupil.sees(/n1 login: /);
@@ -50,17 +50,17 @@ it('copies files out of the machines of a lab', () => {
   expect(pcs.map((name) => readFileSync(join(target, name, 'hostname'), 'utf8'))).toEqual(['n1\n', 'n2\n']);
 });
 
-it("knows the speed of the PCs' cards", async () => {
-  const nodes = await until(room.directory, pcs, ({ stage }) => stage === 'up', 60);
+it('knows the link speed of the PCs', async () => {
+  const nodes = await waitForNodes(room.directory, pcs, ({ stage }) => stage === 'up', 60);
   expect(nodes.map(({ agent }) => agent?.linkSpeed)).toEqual([1000, 1000]);
 });
 
 it('names a PC that cannot mount /home, and that PC mounts it as soon as it can', async () => {
   on('n2', 'systemctl stop home.mount && mount --bind /bin/false /usr/sbin/mount.nfs && ! systemctl restart remote-fs.target 2>/dev/null');
-  await until(room.directory, ['n2'], ({ detail }) => detail?.includes('home.mount') === true, 180);
+  await waitForNodes(room.directory, ['n2'], ({ detail }) => detail?.includes('home.mount') === true, 180);
   expect(farm(room.directory, 'status')).toMatch(/^n2 .* failed: home\.mount$/m);
-  const mended = 'until systemctl -q is-active remote-fs.target; do sleep 2; done';
-  expect(on('n2', `umount -i -l /usr/sbin/mount.nfs && timeout 120 sh -c '${mended}'; systemctl is-system-running; ls /home | xargs`)).toBe(
+  const fixed = 'until systemctl -q is-active remote-fs.target; do sleep 2; done';
+  expect(on('n2', `umount -i -l /usr/sbin/mount.nfs && timeout 120 sh -c '${fixed}'; systemctl is-system-running; ls /home | xargs`)).toBe(
     'n2: running\nn2: ann jmueller zdupont',
   );
 });

@@ -10,7 +10,7 @@ import type { NodeStatus } from '../../src/farm/machines/status.ts';
 import { followFile } from '../../src/lab/follow.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import type { MachineOptions } from '../../src/lab/lab-plan.ts';
-import { farm, labOf, makeFarm, onConsole, until } from '../support/farm-under-test.ts';
+import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 import { expectForgeryIgnored } from './forgery.ts';
 
 /** Two emulated machines share two cores with the server; UEFI's own network boot alone may take half a minute. */
@@ -19,9 +19,9 @@ const bootSeconds = 240;
 interface Way {
   readonly machine: Omit<MachineOptions, 'name' | 'mac'>;
   readonly node?: { readonly loader?: string; readonly profile?: string };
-  /** What it says of itself in its DHCP messages, in order, repetitions left out. */
+  /** Expected DHCP client identifications, in order, without repeats. */
   readonly asks: readonly string[];
-  /** What it is given whole until its kernel runs, in order. */
+  /** Expected completed downloads before the kernel starts, in order. */
   readonly gets: readonly string[];
 }
 
@@ -91,7 +91,7 @@ function logLines(): readonly LogLine[] {
     .map((line) => JSON.parse(line));
 }
 
-/** What the machine said of itself, each change once. */
+/** Returns the machine's DHCP identifications without repeats. */
 function asked(name: string): readonly unknown[] {
   const clients = logLines()
     .filter(({ event, mac: from }) => event === 'dhcp.ack' && from === macOf(name))
@@ -99,7 +99,7 @@ function asked(name: string): readonly unknown[] {
   return clients.filter((client, index) => client !== clients[index - 1]);
 }
 
-/** What it was sent to the end: `http /boot/n1.ipxe`, with short words for what is long. */
+/** Returns completed downloads such as `http /boot/n1.ipxe`, with long names abbreviated. */
 function given(name: string): readonly string[] {
   const image = `/images/debian-13/${version}`;
   return logLines()
@@ -113,14 +113,14 @@ function given(name: string): readonly string[] {
     .filter((line, index, all) => line !== all[index - 1]); // UEFI asks for a file's size first
 }
 
-/** Switches machines on and waits until each is so far. */
+/** Powers machines on and waits until each passes `test`. */
 async function powerOn(machines: readonly string[], test: (node: NodeStatus) => boolean): Promise<readonly NodeStatus[]> {
   for (const name of machines) await lab.power(name, 'on');
   return far(machines, test);
 }
 
 async function far(machines: readonly string[], test: (node: NodeStatus) => boolean, seconds = bootSeconds): Promise<readonly NodeStatus[]> {
-  return until(directory, machines, test, seconds).catch((error: unknown) => {
+  return waitForNodes(directory, machines, test, seconds).catch((error: unknown) => {
     throw new Error(`${error}\n${machines.map((name) => `${name}: ${given(name)}\n${readFileSync(lab.consoleLog(name), 'utf8').slice(-1500)}`).join('\n')}`);
   });
 }
@@ -184,7 +184,7 @@ describe('a machine boots', () => {
 describe('a root in memory', () => {
   const isUp = ({ stage }: NodeStatus): boolean => stage === 'up';
 
-  it('that is damaged is refused: the console and farm status say why, and the boot goes on when it is mended', async () => {
+  it('is refused if corrupt, with the reason on the console and in farm status, and boots once repaired', async () => {
     const packed = join(directory, 'images', 'debian-13', version, 'root.squashfs');
     const whole = `${packed}.whole`;
     renameSync(packed, whole);
@@ -208,7 +208,7 @@ describe('a root in memory', () => {
     await expectForgeryIgnored(lab, directory, 'ram');
   });
 
-  it('needs the server no more, and its node reports to the one that comes back', async () => {
+  it('runs without the server, and reports again when it returns', async () => {
     await lab.killServe('SIGKILL');
     const before = Date.now();
     // Programs that nothing has read yet, and a write.
@@ -227,7 +227,7 @@ describe('a root in memory', () => {
 });
 
 describe('an action for one boot', () => {
-  it('outlives a server that is killed, is done once, and not again after the next', async () => {
+  it('survives a server kill and runs exactly once', async () => {
     farm(directory, 'boot', 'virtio', 'shell', '--once');
     await lab.killServe('SIGKILL');
     await lab.restartServe();

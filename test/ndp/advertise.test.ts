@@ -1,7 +1,7 @@
 // Tests who gets a router advertisement, and that it can do no harm.
 import { describe, expect, test } from 'vitest';
 import { mac } from '../../src/base/addresses.ts';
-import { type AnswerBudget, advertisement, fullAnswerBudget, judge, readSolicitation } from '../../src/ndp/advertise.ts';
+import { type ReplyBudget, advertisement, fullReplyBudget, evaluateSolicitation, readSolicitation } from '../../src/ndp/advertise.ts';
 import { decodeIcmpFrame } from '../../src/ndp/frame.ts';
 import { decodeMessage } from '../../src/ndp/packet.ts';
 import { client, clientLinkLocal, dnsmasqAdvertisement, ipxeSolicitation, solicitation } from './frames.ts';
@@ -12,14 +12,14 @@ const always = () => true;
 
 function verdictOn(bytes: Buffer, isLoading: (from: string) => boolean = always) {
   const { frame, message } = readSolicitation(bytes);
-  return judge(frame, message, isLoading, fullAnswerBudget(0), 0).verdict;
+  return evaluateSolicitation(frame, message, isLoading, fullReplyBudget(0), 0).verdict;
 }
 
 test('a solicitation of iPXE is answered, to iPXE alone', () => {
   expect(verdictOn(ipxeSolicitation)).toEqual({ kind: 'answer', to: client, destination: clientLinkLocal });
 });
 
-describe('no answer goes', () => {
+describe('no reply is sent', () => {
   const unspecified = Buffer.alloc(16);
   const bare = Buffer.from('8500000000000000', 'hex');
   test.each([
@@ -41,11 +41,11 @@ test('the address that the frame came from tells if a machine is in its loader',
 
 test('a thousand solicitations at once are answered, then a hundred a second', () => {
   const { frame, message } = readSolicitation(ipxeSolicitation);
-  let budget: AnswerBudget = fullAnswerBudget(0);
+  let budget: ReplyBudget = fullReplyBudget(0);
   const answered = (count: number, now: number) => {
     let answers = 0;
     for (let each = 0; each < count; each += 1) {
-      const judged = judge(frame, message, always, budget, now);
+      const judged = evaluateSolicitation(frame, message, always, budget, now);
       budget = judged.budget;
       if (judged.verdict.kind === 'answer') answers += 1;
       else expect(judged.verdict.why).toBe('limited');
@@ -58,10 +58,10 @@ test('a thousand solicitations at once are answered, then a hundred a second', (
   expect(answered(5000, 3_600_000)).toBe(1000);
 });
 
-test('solicitations of strangers do not use up the budget of nodes', () => {
+test('solicitations from unknown machines do not use up the nodes’ budget', () => {
   const { frame, message } = readSolicitation(ipxeSolicitation);
-  const full = fullAnswerBudget(0);
-  expect(judge(frame, message, () => false, full, 0).budget).toBe(full);
+  const full = fullReplyBudget(0);
+  expect(evaluateSolicitation(frame, message, () => false, full, 0).budget).toBe(full);
 });
 
 test('the advertisement offers no router, no address and no DHCPv6', () => {

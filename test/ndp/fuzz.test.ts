@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
-import { advertisement, fullAnswerBudget, judge, readSolicitation } from '../../src/ndp/advertise.ts';
+import { advertisement, fullReplyBudget, evaluateSolicitation, readSolicitation } from '../../src/ndp/advertise.ts';
 import { decodeIcmpFrame, encodeIcmpFrame } from '../../src/ndp/frame.ts';
 import { decodeMessage, encodeMessage } from '../../src/ndp/packet.ts';
 import { fuzzMilliseconds, untilTimeIsUp } from '../support/fuzz.ts';
@@ -37,7 +37,7 @@ test('a mutated frame is read or refused, and an answer goes to who sent it', { 
       if (error instanceof WireError) return;
       throw error;
     }
-    const { verdict } = judge(read.frame, read.message, () => true, fullAnswerBudget(0), 0);
+    const { verdict } = evaluateSolicitation(read.frame, read.message, () => true, fullReplyBudget(0), 0);
     if (verdict.kind === 'silent') return;
     answered += 1;
     expect(verdict.to).toBe(read.frame.from);
@@ -47,7 +47,7 @@ test('a mutated frame is read or refused, and an answer goes to who sent it', { 
   expect(answered).toBeGreaterThan(0);
 });
 
-test('any bytes are a message that is written the same again, or a WireError', { timeout }, () => {
+test('arbitrary bytes round-trip or throw a WireError', { timeout }, () => {
   const check = (bytes: Uint8Array) => {
     const given = Buffer.from(bytes);
     given[0] = 133 + ((given[0] ?? 0) & 1);

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from '../../src/base/clock.ts';
-import { atOnce } from '../../src/base/steps.ts';
+import { runToCompletion } from '../../src/base/steps.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
 import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
@@ -28,12 +28,12 @@ async function round(seed: number, counts: FuzzCounts): Promise<void> {
     return fuzzRound(seed, callsPerRound, tree, () => tree.check(), counts);
   }
   const directory = mkdtempSync(join(tmpdir(), 'farm-fuzz-'));
-  const store = atOnce(PrivateStore.opening(directory, image, client));
+  const store = runToCompletion(PrivateStore.opening(directory, image, client));
   const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: systemClock, disk: testDisk() });
   try {
     await fuzzRound(seed, callsPerRound, tree, () => {}, counts);
     await store.close();
-    await atOnce(PrivateStore.opening(directory, image, client)).close(); // what is on disk can be read again
+    await runToCompletion(PrivateStore.opening(directory, image, client)).close(); // what is on disk can be read again
   } finally {
     rmSync(directory, { recursive: true });
   }

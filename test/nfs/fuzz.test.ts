@@ -9,7 +9,7 @@ import { broken, callOf, type GivenCall, knownStatuses } from '../support/nfs-ca
 import { loopback, singleExport, testKey } from '../support/nfs-farm.ts';
 import { fuzzRound } from '../support/nfs-fuzz.ts';
 import { startTestNfs } from '../support/nfs-server.ts';
-import { nfsWorld } from '../support/nfs-world.ts';
+import { nfsEnvironment } from '../support/nfs-fixture.ts';
 import { nfsProgram } from '../support/nfs3-client.ts';
 import { decodeReply, encodeCall, marked, tcpExchange, udpExchange } from '../support/rpc-client.ts';
 
@@ -51,12 +51,12 @@ const step: fc.Arbitrary<GivenCall> = fc.record({
 });
 
 test(
-  'random calls get valid answers, cause no fault and leave the tree consistent',
+  'random calls get valid replies, cause no internal error and leave the tree consistent',
   async () => {
     await assertInTime(
       fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 60 }), async (steps) => {
         const tree = new MemoryTree({ totalBytes: 20_000, totalObjects: 30, linkMax: 6 });
-        const { client, exchangeAs, root, handles: codec, faults } = nfsWorld(tree);
+        const { client, exchangeAs, root, handles: codec, faults } = nfsEnvironment(tree);
         const exchanges = { tcp: exchangeAs(loopback, 'tcp'), udp: exchangeAs(loopback, 'udp') };
         await client.setattr(root, { mode: 0o1777 });
         await client.mkdir(root, 'dir', { mode: 0o777 });
@@ -90,7 +90,7 @@ test(
 );
 
 test(
-  'changed calls of NFS, MOUNT and the port mapper cause no fault, over TCP and UDP',
+  'mutated NFS, MOUNT and port mapper calls cause no internal error over TCP and UDP',
   async () => {
     const until = Date.now() + fuzzMilliseconds / 2;
     const counts = { unreadable: 0, refused: 0, answered: 0, failed: 0, succeeded: 0 };
@@ -104,10 +104,10 @@ test(
 );
 
 test(
-  'random bytes cause no fault',
+  'random bytes cause no internal error',
   async () => {
     const tree = new MemoryTree();
-    const { exchange, faults } = nfsWorld(tree);
+    const { exchange, faults } = nfsEnvironment(tree);
     await assertInTime(
       fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), fc.boolean(), fc.constantFrom(2, 3), async (bytes, call, version) => {
         const head = encodeCall({ xid: 1, program: nfsProgram, version, procedure: (bytes[0] ?? 0) % 23 });

@@ -8,7 +8,7 @@ const u32 = fc.integer({ min: 0, max: 0xffff_ffff });
 const fields = fc.record({ owner: u32, generation: u32, object: u32, series: fc.nat(0xff_ffff) });
 
 describe('file handles', () => {
-  test('a file handle has 24 bytes, for which NFSv2 has room, and never changes', () => {
+  test('a file handle has 24 bytes, fits NFSv2, and never changes', () => {
     const handle = handles.encode({ owner: 7, generation: 9, object: 0xffff_fffe });
     expect(handle.toString('hex')).toMatchInlineSnapshot(`"000000020000000700000009fffffffe2fac4fb1ab463f03"`);
   });

@@ -1,15 +1,15 @@
 // The MOUNT protocol in all versions.
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
-import { filledHandle } from '../../src/nfs/v2/handle.ts';
+import { padHandle } from '../../src/nfs/v2/handle.ts';
 import { readBool, readString, writeString } from '../../src/rpc/xdr.ts';
 import { TreeError } from '../../src/tree/tree.ts';
 import { MemoryTree } from '../support/memory-tree.ts';
 import { type loopback, singleExport } from '../support/nfs-farm.ts';
-import { nfsWorld } from '../support/nfs-world.ts';
+import { nfsEnvironment } from '../support/nfs-fixture.ts';
 import { mountProgram, Nfs3Client } from '../support/nfs3-client.ts';
 
-function world() {
+function environment() {
   const tree = new MemoryTree();
   const usr = tree.create(tree.root, 'usr', { kind: 'directory' }, { mode: 0o755 });
   tree.create(usr, 'share', { kind: 'directory' }, { mode: 0o755 });
@@ -25,25 +25,25 @@ function world() {
       return farm.mount(client, path, port);
     },
   };
-  return { tree, ...nfsWorld(tree, exports) };
+  return { tree, ...nfsEnvironment(tree, exports) };
 }
 
 describe('MNT', () => {
   test('MNT returns the handle of the root, for use with AUTH_SYS', async () => {
-    const { client, root, events } = world();
+    const { client, root, events } = environment();
     expect(await client.mount('/')).toEqual({ status: 0, handle: root, flavors: [1] });
     expect(events).toEqual([{ kind: 'mounted', client: '127.0.0.1', path: '/', owner: 7 }]);
   });
 
   test('MNT returns the handle of a directory below the root', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const { handle } = await client.mount('/usr/./share/');
     const { handle: usr } = await client.lookup(root, 'usr');
     expect((await client.lookup(usr ?? root, 'share')).handle).toEqual(handle);
   });
 
   test('MNT of a path with `..` does not lead out of the root', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     expect((await client.mount('/usr/../../..')).handle).toEqual(root);
   });
 
@@ -56,14 +56,14 @@ describe('MNT', () => {
     ['a name that is too long', `/${'n'.repeat(256)}`, 63],
     ['what is a bug of ours', '/broken', 10_006],
   ])('MNT refuses %s', async (_, path, status) => {
-    const { client, events, faults } = world();
+    const { client, events, faults } = environment();
     expect(await client.mount(path)).toEqual({ status });
     expect(events).toMatchObject([{ kind: 'refused', path }]);
     expect(faults).toHaveLength(path === '/broken' ? 1 : 0);
   });
 
   test('MNT refuses a client without a view', async () => {
-    const { exchangeAs, events } = world();
+    const { exchangeAs, events } = environment();
     expect(await new Nfs3Client(exchangeAs(ipv4('10.0.0.9'))).mount('/')).toEqual({ status: 13 });
     expect(events).toEqual([{ kind: 'refused', client: '10.0.0.9', path: '/', reason: 'ACCES' }]);
   });
@@ -71,8 +71,8 @@ describe('MNT', () => {
 
 describe.each([1, 2])('MNT of version %i', (version) => {
   test('MNT of version 1 returns a handle of 32 bytes and nothing else', async () => {
-    const { client2, root, events } = world();
-    expect(await client2.mount('/', version)).toEqual({ status: 0, handle: filledHandle(root), left: 0 });
+    const { client2, root, events } = environment();
+    expect(await client2.mount('/', version)).toEqual({ status: 0, handle: padHandle(root), left: 0 });
     expect(events).toEqual([{ kind: 'mounted', client: '127.0.0.1', path: '/', owner: 7 }]);
   });
 
@@ -83,11 +83,11 @@ describe.each([1, 2])('MNT of version %i', (version) => {
     ['a name that is too long', `/${'n'.repeat(256)}`, 63],
     ['what is a bug of ours', '/broken', 5],
   ])('MNT of version 1 refuses %s with the number of a UNIX error', async (_, path, status) => {
-    expect(await world().client2.mount(path, version)).toEqual({ status, left: 0 });
+    expect(await environment().client2.mount(path, version)).toEqual({ status, left: 0 });
   });
 
   test('all versions share one list of mounts, and EXPORTALL, which version 3 does not have, equals EXPORT', async () => {
-    const { client, client2 } = world();
+    const { client, client2 } = environment();
     await client2.mount('/usr', version);
     await client.mount('/usr/share');
     const dump = async (of: number) => (await client2.call(mountProgram, of, 2)).rest();
@@ -102,7 +102,7 @@ describe.each([1, 2])('MNT of version %i', (version) => {
 
 describe('the list of mounts', () => {
   test('MNT adds to the list of mounts, UMNT and UMNTALL remove from it', async () => {
-    const { client, events } = world();
+    const { client, events } = environment();
     const dump = async () => {
       const from = await client.call(mountProgram, 2, () => {});
       const list: string[] = [];
@@ -119,7 +119,7 @@ describe('the list of mounts', () => {
   });
 
   test('a directory is in the list once, however its path is spelled, and UMNT accepts any spelling', async () => {
-    const { client } = world();
+    const { client } = environment();
     for (const path of ['/usr', '//usr/', '/./usr/share/..', `/${'./'.repeat(500)}usr`]) await client.mount(path);
     const from = await client.call(mountProgram, 2, () => {});
     expect([readBool(from), readString(from, 255), readString(from, 1024), readBool(from)]).toEqual([true, '127.0.0.1', '/usr', false]);
@@ -128,7 +128,7 @@ describe('the list of mounts', () => {
   });
 
   test('the list of mounts fits into one record and has the latest mounts', async () => {
-    const { tree, client } = world();
+    const { tree, client } = environment();
     let deep = tree.root;
     for (const letter of ['a', 'b', 'c']) deep = tree.create(deep, letter.repeat(250), { kind: 'directory' }, { mode: 0o755 });
     const name = (index: number) => `${index}`.padStart(200, 'n');
@@ -149,7 +149,7 @@ describe('the list of mounts', () => {
   });
 
   test('EXPORT lists the paths that the client may mount', async () => {
-    const { client, exchangeAs } = world();
+    const { client, exchangeAs } = environment();
     const list = async (of: Nfs3Client) => {
       const from = await of.call(mountProgram, 5, () => {});
       const paths: string[] = [];

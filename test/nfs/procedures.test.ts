@@ -5,19 +5,19 @@ import { FileHandles } from '../../src/nfs/handles.ts';
 import { statusNumbers as nfs } from '../../src/nfs/status.ts';
 import { MemoryTree, type MemoryTreeOptions } from '../support/memory-tree.ts';
 import { testKey } from '../support/nfs-farm.ts';
-import { nfsWorld, worldOwner } from '../support/nfs-world.ts';
+import { nfsEnvironment, environmentOwner } from '../support/nfs-fixture.ts';
 import { Nfs3Client } from '../support/nfs3-client.ts';
 
-function world(options: MemoryTreeOptions = {}) {
+function environment(options: MemoryTreeOptions = {}) {
   const tree = new MemoryTree({ clock: { now: () => 1_700_000_000_000 }, generation: 9, ...options });
-  return { tree, ...nfsWorld(tree) };
+  return { tree, ...nfsEnvironment(tree) };
 }
 
 const user = { uid: 1000, gid: 100, gids: [200] };
 const numberOf = (handle: Buffer | undefined): number => handle?.readUInt32BE(12) ?? 0;
 
 async function withFile(name = 'file', mode = 0o644, content = '') {
-  const it = world();
+  const it = environment();
   const { handle } = await it.client.create(it.root, name, { mode });
   if (content !== '') await it.client.write(handle!, 0, Buffer.from(content));
   return { ...it, file: handle! };
@@ -27,12 +27,12 @@ describe('handles', () => {
   test.each([
     ['of zeros', Buffer.alloc(24), nfs.BADHANDLE],
     ['that are empty', Buffer.alloc(0), nfs.BADHANDLE],
-    ['with another key', new FileHandles(Buffer.from('guess')).encode({ owner: worldOwner, generation: 9, object: 1 }), nfs.BADHANDLE],
-    ['of an older tree', new FileHandles(testKey).encode({ owner: worldOwner, generation: 8, object: 1 }), nfs.STALE],
+    ['with another key', new FileHandles(Buffer.from('guess')).encode({ owner: environmentOwner, generation: 9, object: 1 }), nfs.BADHANDLE],
+    ['of an older tree', new FileHandles(testKey).encode({ owner: environmentOwner, generation: 8, object: 1 }), nfs.STALE],
     ['of another node', new FileHandles(testKey).encode({ owner: 8, generation: 9, object: 1 }), nfs.STALE],
-    ['of an object that is gone', new FileHandles(testKey).encode({ owner: worldOwner, generation: 9, object: 77 }), nfs.STALE],
+    ['of an object that is gone', new FileHandles(testKey).encode({ owner: environmentOwner, generation: 9, object: 77 }), nfs.STALE],
   ])('handles %s are refused by every procedure', async (_, bad, status) => {
-    const { client, root, faults } = world();
+    const { client, root, faults } = environment();
     const results = await Promise.all([
       client.getattr(bad),
       client.setattr(bad, { mode: 0 }),
@@ -61,7 +61,7 @@ describe('handles', () => {
   });
 
   test('a handle of another client is refused as stale', async () => {
-    const { exchangeAs, root } = world();
+    const { exchangeAs, root } = environment();
     expect((await new Nfs3Client(exchangeAs(ipv4('10.0.0.9'))).getattr(root)).status).toBe(nfs.STALE);
   });
 
@@ -74,7 +74,7 @@ describe('handles', () => {
 
 describe('GETATTR', () => {
   test('GETATTR returns all attributes', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const { handle } = await client.mknod(root, 'disk', 3, [8, 17], { mode: 0o660, gid: 6, atime: { seconds: 5, nanoseconds: 6 } });
     expect((await client.getattr(handle!)).attributes).toMatchObject({
       kind: 3,
@@ -85,7 +85,7 @@ describe('GETATTR', () => {
       size: 0,
       used: 0,
       device: [8, 17],
-      fsid: [worldOwner, 9],
+      fsid: [environmentOwner, 9],
       id: numberOf(handle),
       atime: { seconds: 5, nanoseconds: 6 },
       mtime: { seconds: 1_700_000_000 },
@@ -131,7 +131,7 @@ describe('SETATTR', () => {
     ['a size that no number holds', 'f', { size: 2 ** 53 }, nfs.FBIG],
     ['a size that the tree refuses', 'f', { size: 2 ** 40 }, nfs.FBIG],
   ])('refuses %s', async (_, name, change, status) => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const { handle: d } = await client.mkdir(root, 'd');
     const { handle: p } = await client.mknod(root, 'p', 7);
     const { handle: f } = await client.create(root, 'f');
@@ -158,7 +158,7 @@ describe('LOOKUP', () => {
   });
 
   test('LOOKUP finds `.` and `..`, and the root is its own parent', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const { handle: a } = await client.mkdir(root, 'a', { mode: 0o755 });
     const { handle: b } = await client.mkdir(a!, 'b', { mode: 0o755 });
     expect((await client.lookup(b!, '.')).handle).toEqual(b);
@@ -167,7 +167,7 @@ describe('LOOKUP', () => {
   });
 
   test('names may contain all bytes but `/` and NUL', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const name = '\xff\xfe\t$$HOST=x$$\\';
     const { handle } = await client.create(root, name);
     expect((await client.lookup(root, name)).handle).toEqual(handle);
@@ -186,8 +186,8 @@ describe('LOOKUP', () => {
     expect(await client.lookup(file, name)).toMatchObject({ status: nfs.NOTDIR, directory: { kind: 1 } });
   });
 
-  test('LOOKUP needs the right to search the directory', async () => {
-    const { client, root } = world();
+  test('LOOKUP needs search permission', async () => {
+    const { client, root } = environment();
     const { handle } = await client.mkdir(root, 'd', { mode: 0o700 });
     await client.create(handle!, 'f');
     expect((await client.as(user).lookup(handle!, 'f')).status).toBe(nfs.ACCES);
@@ -195,7 +195,7 @@ describe('LOOKUP', () => {
 });
 
 describe('ACCESS and READLINK', () => {
-  test('ACCESS returns the rights of the caller', async () => {
+  test('ACCESS returns the caller’s permissions', async () => {
     const { client, file } = await withFile('f', 0o644);
     expect(await client.access(file, 0x3f)).toMatchObject({ status: nfs.OK, granted: 0x0d, attributes: { kind: 1 } });
     expect(await client.as(user).access(file, 0x3f)).toMatchObject({ granted: 0x01 });
@@ -234,13 +234,13 @@ describe('READ', () => {
   });
 
   test('READ refuses objects other than files', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const { handle } = await client.symlink(root, 'link', 'x');
     expect(await client.read(root, 0, 1)).toMatchObject({ status: nfs.ISDIR, attributes: { kind: 2 } });
     expect((await client.read(handle!, 0, 1)).status).toBe(nfs.INVAL);
   });
 
-  test('READ needs the right to read or to execute', async () => {
+  test('READ needs read or execute permission', async () => {
     const { client, file } = await withFile('f', 0o600, 'x');
     expect((await client.as(user).read(file, 0, 1)).status).toBe(nfs.ACCES);
     await client.setattr(file, { mode: 0o711 });
@@ -278,7 +278,7 @@ describe('WRITE', () => {
   });
 
   test('WRITE returns NOSPC if the disk is full', async () => {
-    const { client, root, tree } = world({ totalBytes: 8192 });
+    const { client, root, tree } = environment({ totalBytes: 8192 });
     const { handle: one } = await client.create(root, 'one');
     const { handle: two } = await client.create(root, 'two');
     expect((await client.write(one!, 0, Buffer.alloc(4097))).status).toBe(nfs.OK);
@@ -288,7 +288,7 @@ describe('WRITE', () => {
     tree.check();
   });
 
-  test('WRITE needs a file and the right to write', async () => {
+  test('WRITE needs a file and write permission', async () => {
     const { client, root, file } = await withFile('f', 0o644);
     expect((await client.write(root, 0, Buffer.from('x'))).status).toBe(nfs.ISDIR);
     expect((await client.as(user).write(file, 0, Buffer.from('x'))).status).toBe(nfs.ACCES);
@@ -297,7 +297,7 @@ describe('WRITE', () => {
 
 describe('CREATE', () => {
   test('CREATE makes a file with the given attributes', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const made = await client.create(root, 'f', { mode: 0o4640, uid: 3, gid: 4, size: 5 });
     expect(made).toMatchObject({ status: nfs.OK, object: { kind: 1, mode: 0o4640, uid: 3, gid: 4, size: 5 }, wcc: { before: {}, after: { kind: 2 } } });
     expect((await client.lookup(root, 'f')).handle).toEqual(made.handle);
@@ -319,7 +319,7 @@ describe('CREATE', () => {
   });
 
   test('CREATE with EXCLUSIVE succeeds again with the same verifier and fails with another', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const verifier = Buffer.from('f0e1d2c3b4a59687', 'hex');
     const first = await client.createExclusive(root, 'f', verifier);
     expect(first).toMatchObject({ status: nfs.OK, object: { size: 0, mode: 0o600 } });
@@ -335,8 +335,8 @@ describe('CREATE', () => {
     ['', nfs.ACCES],
     ['a/b', nfs.INVAL],
     ['n'.repeat(256), nfs.NAMETOOLONG],
-  ])('nothing can be called %j', async (name, status) => {
-    const { client, root } = world();
+  ])('the name %j is rejected', async (name, status) => {
+    const { client, root } = environment();
     const results = await Promise.all([
       client.create(root, name),
       client.createExclusive(root, name, Buffer.alloc(8)),
@@ -348,8 +348,8 @@ describe('CREATE', () => {
     expect(results.slice(0, 5).map((result) => result.status)).toEqual([status, status, status, status, status]);
   });
 
-  test('CREATE needs the right to write in the directory', async () => {
-    const { client, root } = world();
+  test('CREATE needs write permission on the directory', async () => {
+    const { client, root } = environment();
     const { handle } = await client.mkdir(root, 'd', { mode: 0o755 });
     const results = await Promise.all([
       client.as(user).create(handle!, 'a'),
@@ -364,7 +364,7 @@ describe('CREATE', () => {
 
 describe('MKDIR, SYMLINK and MKNOD', () => {
   test('a new directory adds a link to its parent', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     expect(await client.mkdir(root, 'd', { mode: 0o755 })).toMatchObject({ status: nfs.OK, object: { kind: 2, links: 2 }, wcc: { after: { links: 3 } } });
     expect((await client.mkdir(root, 'd')).status).toBe(nfs.EXIST);
   });
@@ -375,13 +375,13 @@ describe('MKDIR, SYMLINK and MKNOD', () => {
     ['a socket', 6, 6],
     ['a fifo', 7, 7],
   ])('%s', async (_, type, kind) => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const made = await client.mknod(root, 'x', type, [1, 3], { mode: 0o600 });
     expect(made).toMatchObject({ status: nfs.OK, object: { kind, mode: 0o600, device: type < 5 ? [1, 3] : [0, 0] } });
   });
 
   test('MKNOD makes devices for root only, and never files', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     await client.setattr(root, { mode: 0o777 });
     expect((await client.as(user).mknod(root, 'x', 4, [1, 3])).status).toBe(nfs.PERM);
     expect((await client.as(user).mknod(root, 'x', 7)).status).toBe(nfs.OK);
@@ -395,7 +395,7 @@ describe('MKDIR, SYMLINK and MKNOD', () => {
     ['a target that is too long', 't'.repeat(4096), nfs.NAMETOOLONG],
     ['the longest target', 't'.repeat(4095), nfs.OK],
   ])('a symlink with %s', async (_, target, status) => {
-    const { client, root } = world();
+    const { client, root } = environment();
     expect((await client.symlink(root, 'l', target)).status).toBe(status);
   });
 });
@@ -425,7 +425,7 @@ describe('REMOVE and RMDIR', () => {
   });
 
   test('in a sticky directory only the owner can remove a name', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const { handle: tmp } = await client.mkdir(root, 'tmp', { mode: 0o1777 });
     await client.create(tmp!, 'of-root', { mode: 0o666 });
     await client.as(user).create(tmp!, 'of-user', { mode: 0o666 });
@@ -438,7 +438,7 @@ describe('REMOVE and RMDIR', () => {
 
 describe('RENAME', () => {
   test('RENAME moves an object between directories and returns wcc_data of both', async () => {
-    const { client, root, tree } = world();
+    const { client, root, tree } = environment();
     const { handle: a } = await client.mkdir(root, 'a', { mode: 0o755 });
     const { handle: b } = await client.mkdir(root, 'b', { mode: 0o755 });
     const { handle: d } = await client.mkdir(a!, 'd', { mode: 0o755 });
@@ -474,15 +474,15 @@ describe('RENAME', () => {
   });
 
   test('RENAME refuses to move a directory into itself', async () => {
-    const { client, root, tree } = world();
+    const { client, root, tree } = environment();
     const { handle: a } = await client.mkdir(root, 'a', { mode: 0o755 });
     const { handle: b } = await client.mkdir(a!, 'b', { mode: 0o755 });
     expect((await client.rename(root, 'a', b!, 'c')).status).toBe(nfs.INVAL);
     tree.check();
   });
 
-  test('RENAME of a directory to another one needs the right to write in it, because its `..` changes', async () => {
-    const { client, root } = world();
+  test('RENAME of a directory to a new parent needs write permission on it, because `..` changes', async () => {
+    const { client, root } = environment();
     const { handle: open } = await client.mkdir(root, 'open', { mode: 0o777 });
     const { handle: other } = await client.mkdir(root, 'other', { mode: 0o777 });
     await client.mkdir(open!, 'd', { mode: 0o755 });
@@ -499,7 +499,7 @@ describe('LINK', () => {
   });
 
   test('LINK refuses directories, existing names and too many links', async () => {
-    const { client, root } = world({ linkMax: 2 });
+    const { client, root } = environment({ linkMax: 2 });
     const { handle } = await client.create(root, 'f');
     expect((await client.link(root, root, 'x')).status).toBe(nfs.ISDIR);
     expect((await client.link(handle!, root, 'f')).status).toBe(nfs.EXIST);
@@ -511,7 +511,7 @@ describe('LINK', () => {
 
 describe('the server', () => {
   test('FSSTAT, FSINFO and PATHCONF return the limits of the server', async () => {
-    const { client, root } = world({ totalBytes: 1000, totalObjects: 10 });
+    const { client, root } = environment({ totalBytes: 1000, totalObjects: 10 });
     expect(await client.fsstat(root)).toMatchObject({ status: nfs.OK, attributes: { kind: 2 }, numbers: [1000, 1000, 1000, 10, 9, 9] });
     expect(await client.fsinfo(root)).toMatchObject({
       status: nfs.OK,

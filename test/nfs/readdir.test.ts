@@ -5,21 +5,21 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { statusNumbers as nfs } from '../../src/nfs/status.ts';
 import { MemoryTree } from '../support/memory-tree.ts';
-import { nfsWorld } from '../support/nfs-world.ts';
+import { nfsEnvironment } from '../support/nfs-fixture.ts';
 import type { ListedName } from '../support/nfs3-client.ts';
-import { openWorld } from '../tree/disk/world.ts';
+import { openDiskFixture } from '../tree/disk/fixture.ts';
 
-function world(names: readonly string[] = []) {
+function environment(names: readonly string[] = []) {
   const tree = new MemoryTree();
   for (const name of names) tree.create(tree.root, name, { kind: 'file' }, { mode: 0o644 });
-  return { tree, ...nfsWorld(tree) };
+  return { tree, ...nfsEnvironment(tree) };
 }
 
 const many = Array.from({ length: 200 }, (_, index) => `name-${'x'.repeat(index % 50)}-${index}`);
 
 describe('READDIR and READDIRPLUS', () => {
   test('a listing begins with the directory and its parent', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const { handle } = await client.mkdir(root, 'd', { mode: 0o755 });
     const { entries, endOfDirectory, verifier, attributes } = await client.readdir(handle!);
     expect(entries).toEqual([
@@ -30,7 +30,7 @@ describe('READDIR and READDIRPLUS', () => {
   });
 
   test('READDIRPLUS returns the same attributes and handles as LOOKUP', async () => {
-    const { client, root } = world(['a', 'b']);
+    const { client, root } = environment(['a', 'b']);
     const { entries } = await client.readdirplus(root);
     expect(entries.map(({ name }) => name)).toEqual(['.', '..', 'a', 'b']);
     for (const { name, handle, attributes } of entries) {
@@ -42,7 +42,7 @@ describe('READDIR and READDIRPLUS', () => {
   test('a listing has every name once and never more bytes than asked for', async () => {
     await fc.assert(
       fc.asyncProperty(fc.integer({ min: 450, max: 9000 }), fc.integer({ min: 0, max: 9000 }), fc.boolean(), async (count, directoryCount, plus) => {
-        const { client, root } = world(many);
+        const { client, root } = environment(many);
         const seen: ListedName[] = [];
         for (let cookie = 0, end = false; !end; ) {
           const result = plus ? await client.readdirplus(root, cookie, directoryCount, count) : await client.readdir(root, cookie, count);
@@ -59,14 +59,14 @@ describe('READDIR and READDIRPLUS', () => {
   });
 
   test('a listing uses all bytes that the client allows', async () => {
-    const { client, root } = world(many);
+    const { client, root } = environment(many);
     const plus = await client.readdirplus(root, 0, 65_536, 4096);
     expect(plus.bytes).toBeGreaterThan(4096 - 300);
     expect((await client.readdir(root, 0, 4096)).bytes).toBeGreaterThan(4096 - 100);
   });
 
   test('dircount limits the size of the names, not of the attributes', async () => {
-    const { client, root } = world(many);
+    const { client, root } = environment(many);
     const { entries } = await client.readdirplus(root, 0, 512, 65_536);
     const bytes = entries.reduce((sum, { name }) => sum + 24 + Math.ceil(name.length / 4) * 4, 0);
     expect(bytes).toBeLessThanOrEqual(512);
@@ -74,13 +74,13 @@ describe('READDIR and READDIRPLUS', () => {
   });
 
   test.each([0, 100, 104])('say TOOSMALL if nothing fits into %i bytes', async (count) => {
-    const { client, root } = world(['a']);
+    const { client, root } = environment(['a']);
     expect((await client.readdir(root, 0, count)).status).toBe(nfs.TOOSMALL);
     expect((await client.readdirplus(root, 0, 65_536, count)).status).toBe(nfs.TOOSMALL);
   });
 
-  test('a listing goes on at the right place although names are added and removed', async () => {
-    const { client, root } = world(many);
+  test('a listing resumes correctly while names are added and removed', async () => {
+    const { client, root } = environment(many);
     const first = await client.readdir(root, 0, 2048);
     const last = first.entries.at(-1)!;
     await client.remove(root, last.name);
@@ -91,13 +91,13 @@ describe('READDIR and READDIRPLUS', () => {
   });
 
   test('after the last cookie the listing is empty', async () => {
-    const { client, root } = world(['a']);
+    const { client, root } = environment(['a']);
     expect(await client.readdir(root, 1_000_000)).toMatchObject({ status: nfs.OK, entries: [], endOfDirectory: true });
     expect((await client.readdir(root, 2 ** 53)).status).toBe(nfs.BAD_COOKIE);
   });
 
   test('a listing is complete although a name is removed while it is read', async () => {
-    const disk = openWorld();
+    const disk = openDiskFixture();
     for (const name of ['a', 'b', 'c']) writeFileSync(join(disk.directory, name), '');
     const { tree } = disk;
     const whole = tree.entries.bind(tree);
@@ -106,7 +106,7 @@ describe('READDIR and READDIRPLUS', () => {
       rmSync(join(disk.directory, 'b'), { force: true });
       return entries;
     };
-    const { client, root } = nfsWorld(tree);
+    const { client, root } = nfsEnvironment(tree);
     const { status, entries } = await client.readdirplus(root);
     await disk.end();
     expect(status).toBe(nfs.OK);
@@ -114,8 +114,8 @@ describe('READDIR and READDIRPLUS', () => {
     expect(described).toEqual({ '.': true, '..': true, a: true, b: false, c: true });
   });
 
-  test('a listing needs the right to read, and without the right to search it has names only', async () => {
-    const { client, root } = world();
+  test('a listing needs read permission, and has only names without search permission', async () => {
+    const { client, root } = environment();
     const { handle } = await client.mkdir(root, 'd', { mode: 0o744 });
     await client.create(handle!, 'f');
     const user = client.as({ uid: 5, gid: 5 });
@@ -130,7 +130,7 @@ describe('READDIR and READDIRPLUS', () => {
   });
 
   test('only directories can be listed', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const { handle } = await client.create(root, 'f');
     expect((await client.readdir(handle!)).status).toBe(nfs.NOTDIR);
   });

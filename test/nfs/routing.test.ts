@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { ByteReader } from '../../src/base/bytes.ts';
 import { FileHandles } from '../../src/nfs/handles.ts';
 import { claimedOwner } from '../../src/nfs/routing.ts';
-import { filledHandle } from '../../src/nfs/v2/handle.ts';
+import { padHandle } from '../../src/nfs/v2/handle.ts';
 
 const handle = new FileHandles(Buffer.from('key')).encode({ owner: 0x8123_4567, generation: 1, object: 2 });
 const length = (bytes: number) => Buffer.from([0, 0, 0, bytes]);
@@ -11,7 +11,7 @@ const nfs = { program: 100_003, version: 3, procedure: 1 };
 
 test.each([
   ['version 3', nfs, Buffer.concat([length(24), handle, Buffer.from('more')]), 0x8123_4567],
-  ['version 2', { ...nfs, version: 2 }, filledHandle(handle), 0x8123_4567],
+  ['version 2', { ...nfs, version: 2 }, padHandle(handle), 0x8123_4567],
   ['a handle of another length', nfs, Buffer.concat([length(28), handle, Buffer.alloc(4)]), undefined],
   ['a handle that is cut off', nfs, Buffer.concat([length(24), handle]).subarray(0, 27), undefined],
   ['a handle of version 2 that is cut off', { ...nfs, version: 2 }, handle.subarray(0, 23), undefined],

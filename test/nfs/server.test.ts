@@ -91,7 +91,7 @@ describe('the NFS server', () => {
       }
     });
 
-    test('a directory that is too large for a datagram is listed in pieces', async () => {
+    test('a directory too large for a datagram is listed in several replies', async () => {
       const tree = new MemoryTree();
       for (let index = 0; index < 3000; index += 1) tree.create(tree.root, `name-${index}-${'x'.repeat(index % 90)}`, { kind: 'file' }, {});
       const { service } = await serve(tree);

@@ -1,9 +1,9 @@
-// Answers wait until the disk has what they confirm. RFC 1813 1.1.5, 3.3.7, 3.3.21 and 4.8.
+// Replies wait until the data is durable. RFC 1813 1.1.5, 3.3.7, 3.3.21 and 4.8.
 import { describe, expect, test } from 'vitest';
 import { statusNumbers as nfs } from '../../src/nfs/status.ts';
 import { type ObjectId, TreeError } from '../../src/tree/tree.ts';
 import { MemoryTree } from '../support/memory-tree.ts';
-import { nfsWorld } from '../support/nfs-world.ts';
+import { nfsEnvironment } from '../support/nfs-fixture.ts';
 import { Nfs3Client } from '../support/nfs3-client.ts';
 import type { Exchange } from '../support/rpc-client.ts';
 
@@ -33,16 +33,16 @@ class SlowTree extends MemoryTree {
   }
 }
 
-async function world() {
+async function environment() {
   const tree = new SlowTree();
-  const it = nfsWorld(tree);
+  const it = nfsEnvironment(tree);
   const { handle } = await it.client.create(it.root, 'f', { mode: 0o644 });
   await it.client.mkdir(it.root, 'd');
   tree.asked.length = 0;
   return { tree, ...it, file: handle!, id: handle!.readUInt32BE(12) };
 }
 
-type World = Awaited<ReturnType<typeof world>>;
+type Environment = Awaited<ReturnType<typeof environment>>;
 
 /** Returns true if the promise has settled after all pending work was done. */
 async function settled(promise: Promise<unknown>): Promise<boolean> {
@@ -55,7 +55,7 @@ async function settled(promise: Promise<unknown>): Promise<boolean> {
 }
 
 describe('an answer waits for the disk', () => {
-  test.each<[string, (it: World) => Promise<{ status: number }>]>([
+  test.each<[string, (it: Environment) => Promise<{ status: number }>]>([
     ['SETATTR', ({ client, file }) => client.setattr(file, { mode: 0o600 })],
     ['CREATE', ({ client, root }) => client.create(root, 'x')],
     ['MKDIR', ({ client, root }) => client.mkdir(root, 'x')],
@@ -76,7 +76,7 @@ describe('an answer waits for the disk', () => {
     ],
     ['COMMIT', ({ client, file }) => client.commit(file)],
   ])('%s', async (_, act) => {
-    const it = await world();
+    const it = await environment();
     it.tree.slow = true;
     const result = act(it);
     expect(await settled(result)).toBe(false);
@@ -86,7 +86,7 @@ describe('an answer waits for the disk', () => {
   });
 
   test('WRITE with UNSTABLE, and calls that only read, do not wait for the disk', async () => {
-    const { client, root, file, tree } = await world();
+    const { client, root, file, tree } = await environment();
     tree.slow = true;
     expect((await client.write(file, 0, Buffer.from('x'), 0)).status).toBe(nfs.OK);
     expect((await client.remove(root, 'nothing')).status).toBe(nfs.NOENT);
@@ -99,13 +99,13 @@ describe('an answer waits for the disk', () => {
     [1, ['commit']],
     [2, ['commit', 'stable']],
   ])('WRITE with stable_how %i returns how the data was stored', async (stable, asked) => {
-    const { client, file, tree } = await world();
+    const { client, file, tree } = await environment();
     expect(await client.write(file, 0, Buffer.from('x'), stable)).toMatchObject({ status: nfs.OK, committed: stable });
     expect(tree.asked.map((what) => what.split(' ')[0])).toEqual(asked);
   });
 
   test('a failing disk becomes IO, and wcc_data shows the change that was made', async () => {
-    const { client, root, tree } = await world();
+    const { client, root, tree } = await environment();
     tree.failing = true;
     expect(await client.create(root, 'x')).toMatchObject({ status: nfs.IO, wcc: { before: {}, after: {} } });
     expect(await client.rename(root, 'x', root, 'y')).toMatchObject({ status: nfs.IO, from: { after: {} }, to: { after: {} } });
@@ -114,14 +114,14 @@ describe('an answer waits for the disk', () => {
 
 describe('the write verifier', () => {
   test('the write verifier stays the same in WRITE and COMMIT while no data is lost', async () => {
-    const { client, file } = await world();
+    const { client, file } = await environment();
     const { verifier } = await client.write(file, 0, Buffer.from('x'));
     expect((await client.write(file, 1, Buffer.from('y'), 2)).verifier).toEqual(verifier);
     expect((await client.commit(file)).verifier).toEqual(verifier);
   });
 
   test('the write verifier changes when the disk has failed, so that clients send their data again', async () => {
-    const { client, file, tree } = await world();
+    const { client, file, tree } = await environment();
     const { verifier } = await client.write(file, 0, Buffer.from('x'));
     tree.failing = true;
     expect((await client.commit(file)).status).toBe(nfs.IO);
@@ -129,13 +129,13 @@ describe('the write verifier', () => {
     expect((await client.commit(file)).verifier).not.toEqual(verifier);
   });
 
-  test.each<[string, (it: World) => Promise<{ status: number }>]>([
+  test.each<[string, (it: Environment) => Promise<{ status: number }>]>([
     ['CREATE', ({ client, root }) => client.create(root, 'x')],
     ['RENAME', ({ client, root }) => client.rename(root, 'd', root, 'x')],
     ['LINK', ({ client, root, file }) => client.link(file, root, 'x')],
     ['WRITE FILE_SYNC', ({ client, file }) => client.write(file, 0, Buffer.from('x'), 2)],
   ])('the write verifier changes also when the disk fails for %s, because the failure is reported only once', async (_, act) => {
-    const it = await world();
+    const it = await environment();
     const { verifier } = await it.client.write(it.file, 0, Buffer.from('x'));
     it.tree.failing = true;
     expect((await act(it)).status).toBe(nfs.IO);
@@ -146,7 +146,7 @@ describe('the write verifier', () => {
   });
 
   test('COMMIT returns a new verifier if another call has lost data while it waited', async () => {
-    const { client, root, file, tree } = await world();
+    const { client, root, file, tree } = await environment();
     const { verifier } = await client.write(file, 0, Buffer.from('x'));
     tree.slow = true;
     const committed = client.commit(file);
@@ -161,7 +161,7 @@ describe('the write verifier', () => {
   });
 });
 
-describe('a call that comes twice', () => {
+describe('a retransmitted call', () => {
   /** Sends each message twice, as a client does after it lost its connection. */
   const twice =
     (exchange: Exchange): Exchange =>
@@ -172,7 +172,7 @@ describe('a call that comes twice', () => {
       return second;
     };
 
-  test.each<[string, (it: World, client: Nfs3Client) => Promise<{ status: number }>]>([
+  test.each<[string, (it: Environment, client: Nfs3Client) => Promise<{ status: number }>]>([
     ['CREATE GUARDED', ({ root }, client) => client.create(root, 'x', {}, 'guarded')],
     ['MKDIR', ({ root }, client) => client.mkdir(root, 'x')],
     ['SYMLINK', ({ root }, client) => client.symlink(root, 'x', 'y')],
@@ -189,13 +189,13 @@ describe('a call that comes twice', () => {
       },
     ],
   ])('%s succeeds again when the call is repeated', async (_, act) => {
-    const it = await world();
+    const it = await environment();
     expect((await act(it, new Nfs3Client(twice(it.exchange)))).status).toBe(nfs.OK);
     it.tree.check();
   });
 
   test('a call that is repeated while the first runs waits for the same answer', async () => {
-    const it = await world();
+    const it = await environment();
     it.tree.slow = true;
     let copy: Promise<Buffer> | undefined;
     const client = new Nfs3Client((message) => {

@@ -7,12 +7,12 @@ import { mappingsOf } from '../../src/rpc/portmap/mappings.ts';
 import { portmap } from '../../src/rpc/portmap/program.ts';
 import { MemoryTree } from '../support/memory-tree.ts';
 import { loopback, testKey } from '../support/nfs-farm.ts';
-import { nfsWorld, worldOwner } from '../support/nfs-world.ts';
+import { nfsEnvironment, environmentOwner } from '../support/nfs-fixture.ts';
 import { directExchange } from '../support/rpc-client.ts';
 
 const zeros = (bytes: number) => '00'.repeat(bytes);
 /** A file handle of version 2: 24 bytes and 8 zeros. */
-const handleOf = (object: number) => `${new FileHandles(testKey).encode({ owner: worldOwner, generation: 1, object }).toString('hex')}${zeros(8)}`;
+const handleOf = (object: number) => `${new FileHandles(testKey).encode({ owner: environmentOwner, generation: 1, object }).toString('hex')}${zeros(8)}`;
 const handleOfDir = handleOf(2);
 const handleOfFile = handleOf(3);
 /** AUTH_SYS of root without a name, and an empty verifier. */
@@ -30,7 +30,7 @@ function exchange() {
   const dir = tree.create(tree.root, 'dir', { kind: 'directory' }, { mode: 0o755 });
   const file = tree.create(dir, 'file', { kind: 'file' }, { mode: 0o644 });
   tree.write(file, 0, Buffer.from(Array.from({ length: 20_000 }, (_, index) => index % 251)));
-  const { answering, faults } = nfsWorld(tree);
+  const { answering, faults } = nfsEnvironment(tree);
   const mappings = mappingsOf([...answering.programs.values()], ['tcp', 'udp'], 2049);
   const programs = new Map([...answering.programs, [100_000, portmap({ address: ipv4('10.98.1.1'), mappings, now: () => 0 })] as const]);
   const send = directExchange({ ...answering, programs }, loopback, 'udp');

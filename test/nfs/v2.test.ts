@@ -2,26 +2,26 @@
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { FileHandles } from '../../src/nfs/handles.ts';
-import { type Failure, statusNumbers as nfs } from '../../src/nfs/status.ts';
-import { filledHandle } from '../../src/nfs/v2/handle.ts';
-import { status2 } from '../../src/nfs/v2/status.ts';
+import { type ErrorStatus, statusNumbers as nfs } from '../../src/nfs/status.ts';
+import { padHandle } from '../../src/nfs/v2/handle.ts';
+import { toV2Status } from '../../src/nfs/v2/status.ts';
 import { MemoryTree, type MemoryTreeOptions } from '../support/memory-tree.ts';
 import { testKey } from '../support/nfs-farm.ts';
-import { nfsWorld, worldOwner } from '../support/nfs-world.ts';
+import { nfsEnvironment, environmentOwner } from '../support/nfs-fixture.ts';
 import { Nfs2Client, type Sattr2 } from '../support/nfs2-client.ts';
 import { nfsProgram } from '../support/nfs3-client.ts';
 import { decodeReply, encodeCall, rootUser } from '../support/rpc-client.ts';
 
 const now = 1_700_000_000;
 
-function world(options: MemoryTreeOptions = {}) {
+function environment(options: MemoryTreeOptions = {}) {
   const tree = new MemoryTree({ clock: { now: () => now * 1000 }, generation: 9, ...options });
-  const it = nfsWorld(tree);
-  return { ...it, tree, client3: it.client, client: it.client2, root3: it.root, root: filledHandle(it.root) };
+  const it = nfsEnvironment(tree);
+  return { ...it, tree, client3: it.client, client: it.client2, root3: it.root, root: padHandle(it.root) };
 }
 
 async function withFile(content = '', options: MemoryTreeOptions = {}) {
-  const it = world(options);
+  const it = environment(options);
   const { handle } = await it.client.create(it.root, 'file', { mode: 0o100_644 });
   if (content !== '') await it.client.write(handle!, 0, Buffer.from(content));
   return { ...it, file: handle!, id: handle!.readUInt32BE(12) };
@@ -32,7 +32,7 @@ const times = { atime: [5, 6] as const, mtime: [7, 8] as const };
 
 describe('handles', () => {
   test('handles of version 2 are those of version 3 with zeros up to 32 bytes', async () => {
-    const { client, client3, root, root3 } = world();
+    const { client, client3, root, root3 } = environment();
     expect(root).toHaveLength(32);
     expect(root.subarray(0, 24)).toEqual(root3);
     expect((await client.getattr(root)).attributes?.id).toBe((await client3.getattr(root3)).attributes?.id);
@@ -42,13 +42,13 @@ describe('handles', () => {
     ['of zeros', Buffer.alloc(32)],
     [
       'with something in the fill',
-      Buffer.concat([new FileHandles(testKey).encode({ owner: worldOwner, generation: 9, object: 1 }), Buffer.from('00000001', 'hex'), Buffer.alloc(4)]),
+      Buffer.concat([new FileHandles(testKey).encode({ owner: environmentOwner, generation: 9, object: 1 }), Buffer.from('00000001', 'hex'), Buffer.alloc(4)]),
     ],
-    ['with another key', filledHandle(new FileHandles(Buffer.from('guess')).encode({ owner: worldOwner, generation: 9, object: 1 }))],
-    ['of an older tree', filledHandle(new FileHandles(testKey).encode({ owner: worldOwner, generation: 8, object: 1 }))],
-    ['of an object that is gone', filledHandle(new FileHandles(testKey).encode({ owner: worldOwner, generation: 9, object: 77 }))],
+    ['with another key', padHandle(new FileHandles(Buffer.from('guess')).encode({ owner: environmentOwner, generation: 9, object: 1 }))],
+    ['of an older tree', padHandle(new FileHandles(testKey).encode({ owner: environmentOwner, generation: 8, object: 1 }))],
+    ['of an object that is gone', padHandle(new FileHandles(testKey).encode({ owner: environmentOwner, generation: 9, object: 77 }))],
   ])('handles %s are stale for every procedure of version 2', async (_, bad) => {
-    const { client, root, faults } = world();
+    const { client, root, faults } = environment();
     const results = await Promise.all([
       client.getattr(bad),
       client.setattr(bad, { mode: 0 }),
@@ -74,7 +74,7 @@ describe('handles', () => {
   });
 
   test('handles of another client are stale in version 2', async () => {
-    const { exchangeAs, root } = world();
+    const { exchangeAs, root } = environment();
     expect((await new Nfs2Client(exchangeAs(ipv4('10.0.0.9'))).getattr(root)).status).toBe(nfs.STALE);
   });
 });
@@ -84,7 +84,7 @@ test.each([
   ['ROOT', 3],
   ['WRITECACHE', 7],
 ])('%s returns an empty result', async (_, procedure) => {
-  const { client } = world();
+  const { client } = environment();
   expect((await client.call(nfsProgram, 2, procedure)).left).toBe(0);
 });
 
@@ -94,7 +94,7 @@ test.each([
   ['data above 8 KiB', 8, 0],
   ['a procedure that there is none of', 18, 0],
 ])('%s is refused by RPC', async (_, procedure, bytes) => {
-  const { exchange } = world();
+  const { exchange } = environment();
   const call = encodeCall({ xid: 1, program: nfsProgram, version: 2, procedure, user: rootUser }, (to) => {
     to.zeros(bytes);
     if (procedure === 8) {
@@ -118,7 +118,7 @@ describe('attributes', () => {
     ['what has no mode: a file', {}, { kind: 1, mode: 0o100_600 }],
   ];
   test.each(kinds)('CREATE makes %s, and GETATTR says so', async (_, sattr, expected) => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const { status, handle, attributes, left } = await client.create(root, 'x', sattr);
     expect([status, left]).toEqual([nfs.OK, 0]);
     expect(attributes).toMatchObject(expected);
@@ -126,7 +126,7 @@ describe('attributes', () => {
   });
 
   test('GETATTR of version 2 returns all attributes', async () => {
-    const { client, root, client3, root3 } = world();
+    const { client, root, client3, root3 } = environment();
     const { handle } = await client.create(root, 'x', { mode: 0o4711, uid: 3, gid: 4, size: 5000, ...times });
     const { attributes } = await client.getattr(handle!);
     expect(attributes).toEqual({
@@ -192,7 +192,7 @@ describe('SETATTR', () => {
 
 describe('LOOKUP and READLINK', () => {
   test('LOOKUP of version 2 finds names, `.` and `..`', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const { handle: a } = await client.mkdir(root, 'a', { mode: 0o755 });
     const { handle: b } = await client.mkdir(a!, 'b', { mode: 0o755 });
     expect(await client.lookup(a!, 'b')).toMatchObject({ status: nfs.OK, handle: b, attributes: { kind: 2, mode: 0o040_755 }, left: 0 });
@@ -206,12 +206,12 @@ describe('LOOKUP and READLINK', () => {
     ['is too long', 'n'.repeat(256), nfs.NAMETOOLONG],
     ['is none', 'a/b', nfs.INVAL],
   ])('LOOKUP of version 2 of a name that %s', async (_, name, status) => {
-    const { client, root } = world();
+    const { client, root } = environment();
     expect(await client.lookup(root, name)).toEqual({ status, left: 0 });
   });
 
   test('READLINK of version 2 returns the longest path that version 2 allows', async () => {
-    const { client, client3, root, root3 } = world();
+    const { client, client3, root, root3 } = environment();
     const target = 't'.repeat(1024);
     expect(await client.symlink(root, 'l', target, { mode: 0 })).toEqual({ status: nfs.OK, left: 0 });
     const { handle, attributes } = await client.lookup(root, 'l');
@@ -239,7 +239,7 @@ describe('READ and WRITE', () => {
     ['a directory', 'd', nfs.ISDIR],
     ['a FIFO', 'p', nfs.INVAL],
   ])('READ and WRITE of version 2 refuse %s', async (_, name, status) => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const { handle: d } = await client.mkdir(root, 'd');
     const { handle: p } = await client.create(root, 'p', { mode: 0o010_644 });
     const handle = { d, p }[name]!;
@@ -267,8 +267,8 @@ describe('READ and WRITE', () => {
         asked.push('stable');
       }
     }
-    const it = nfsWorld(new Recording());
-    const { handle } = await it.client2.create(filledHandle(it.root), 'f');
+    const it = nfsEnvironment(new Recording());
+    const { handle } = await it.client2.create(padHandle(it.root), 'f');
     asked.length = 0;
     await it.client2.write(handle!, 0, Buffer.from('x'));
     expect(asked).toEqual(['commit 2', 'stable']);
@@ -287,7 +287,7 @@ describe('CREATE', () => {
   });
 
   test('CREATE without a kind opens an existing device for users who may write to it', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     const { handle } = await client.create(root, 'disk', { mode: 0o060_660, size: 0x0801 });
     expect(await client.create(root, 'disk', { mode: 0o600, size: 0 })).toMatchObject({ status: nfs.OK, handle, attributes: { kind: 3, device: 0x0801 } });
     expect((await client.as(user).create(root, 'disk', { mode: 0o600 })).status).toBe(nfs.ACCES);
@@ -301,13 +301,13 @@ describe('CREATE', () => {
     ['what is nothing at all', { mode: 0o150_777 }, nfs.INVAL],
     ['a file of a size that the tree refuses', { size: 0xffff_fffe }, nfs.FBIG],
   ])('CREATE of version 2 refuses to make %s', async (_, sattr, status) => {
-    const { client, root } = world({ fileSizeMax: 2 ** 20 });
+    const { client, root } = environment({ fileSizeMax: 2 ** 20 });
     expect(await client.create(root, 'x', sattr)).toEqual({ status, left: 0 });
     expect((await client.lookup(root, 'x')).status).toBe(nfs.NOENT);
   });
 
   test('CREATE refuses the name of a directory, and devices for users other than root', async () => {
-    const { client, root } = world();
+    const { client, root } = environment();
     await client.mkdir(root, 'd', { mode: 0o777 });
     expect((await client.create(root, 'd', { mode: 0o600 })).status).toBe(nfs.EXIST);
     await client.setattr(root, { mode: 0o777 });
@@ -330,7 +330,7 @@ describe('names', () => {
     tree.check();
   });
 
-  test.each<[string, (it: ReturnType<typeof world>) => Promise<{ status: number }>, number]>([
+  test.each<[string, (it: ReturnType<typeof environment>) => Promise<{ status: number }>, number]>([
     ['REMOVE of a directory', ({ client, root }) => client.remove(root, 'd'), nfs.ISDIR],
     ['REMOVE of nothing', ({ client, root }) => client.remove(root, 'x'), nfs.NOENT],
     ['RMDIR of a file', ({ client, root }) => client.rmdir(root, 'f'), nfs.NOTDIR],
@@ -342,7 +342,7 @@ describe('names', () => {
     ['RENAME of a directory into itself', async ({ client, root }) => client.rename(root, 'd', (await client.lookup(root, 'd')).handle!, 'x'), nfs.INVAL],
     ['REMOVE by somebody else', ({ client, root }) => client.as(user).remove(root, 'f'), nfs.ACCES],
   ])('%s is refused', async (_, act, status) => {
-    const it = world();
+    const it = environment();
     await it.client.create(it.root, 'f');
     const { handle } = await it.client.mkdir(it.root, 'd');
     await it.client.create(handle!, 'inside');
@@ -354,8 +354,8 @@ describe('names', () => {
 describe('READDIR', () => {
   const names = Array.from({ length: 120 }, (_, index) => `name-${'x'.repeat(index % 40)}-${index}`);
 
-  test.each([80, 100, 512, 4096, 8192, 65_536])('gives every name once, in pieces of %i bytes at most', async (count) => {
-    const { tree, client, root } = world();
+  test.each([80, 100, 512, 4096, 8192, 65_536])('returns every name once, in replies of at most %i bytes', async (count) => {
+    const { tree, client, root } = environment();
     for (const name of names) tree.create(tree.root, name, { kind: 'file' }, {});
     const seen: string[] = [];
     for (let cookie = 0, end = false; !end; ) {
@@ -383,23 +383,23 @@ describe('READDIR', () => {
 
 describe('STATFS', () => {
   test('STATFS counts blocks of 4 KiB', async () => {
-    const { client, root } = world({ totalBytes: 2 ** 28 });
+    const { client, root } = environment({ totalBytes: 2 ** 28 });
     expect(await client.statfs(root)).toEqual({ status: nfs.OK, numbers: [8192, 4096, 65_536, 65_536, 65_536] });
   });
 
   test('STATFS counts larger blocks if their number would not fit', async () => {
-    const { client, root } = world({ totalBytes: 2 ** 45 });
+    const { client, root } = environment({ totalBytes: 2 ** 45 });
     expect((await client.statfs(root)).numbers).toEqual([8192, 32_768, 2 ** 30, 2 ** 30, 2 ** 30]);
   });
 });
 
 test('every status of version 3 has a number in version 2', () => {
-  for (const status of Object.keys(nfs) as Failure[]) expect(status2(status)).toBeLessThan(100);
-  expect([status2('NOENT'), status2('BADHANDLE'), status2('SERVERFAULT'), status2('NOTSUPP')]).toEqual([2, nfs.STALE, nfs.IO, 45]);
+  for (const status of Object.keys(nfs) as ErrorStatus[]) expect(toV2Status(status)).toBeLessThan(100);
+  expect([toV2Status('NOENT'), toV2Status('BADHANDLE'), toV2Status('SERVERFAULT'), toV2Status('NOTSUPP')]).toEqual([2, nfs.STALE, nfs.IO, 45]);
 });
 
 test('a repeated call of version 2 runs once', async () => {
-  const { exchange, root, client } = world();
+  const { exchange, root, client } = environment();
   const call = encodeCall({ xid: 77, program: nfsProgram, version: 2, procedure: 14, user: rootUser }, (to) => {
     to.put(root);
     for (const word of [1, 0x64_00_00_00, ...Array.from({ length: 8 }, () => 0xffff_ffff)]) to.u32(word);

@@ -1,7 +1,7 @@
 // Byte ranges, against an array with one cell for each byte.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { extentOf, type HeldRange, type LockKind, lastByte, type Range, rangeOf, replacement, within } from '../../src/nlm/byte-ranges.ts';
+import { extentOf, type HeldRange, type LockKind, lastByte, type Range, rangeOf, spliceForLock, rangesWithin } from '../../src/nlm/byte-ranges.ts';
 
 const size = 24;
 const range = fc.tuple(fc.nat(size - 1), fc.nat(size - 1)).map(([one, other]) => ({ start: BigInt(Math.min(one, other)), end: BigInt(Math.max(one, other)) }));
@@ -13,7 +13,7 @@ function paint(cells: (boolean | undefined)[], { start, end }: { start: bigint; 
 }
 
 function withRange(held: readonly HeldRange[], where: Range, what: LockKind): readonly HeldRange[] {
-  const { from, count, by } = replacement(held, where, what);
+  const { from, count, by } = spliceForLock(held, where, what);
   return [...held.slice(0, from), ...by, ...held.slice(from + count)];
 }
 
@@ -50,7 +50,7 @@ describe('ranges', () => {
       fc.property(fc.array(fc.tuple(range, kind), { maxLength: 10 }), range, (steps, asked) => {
         const held = steps.reduce<readonly HeldRange[]>((all, [where, what]) => withRange(all, where, what), []);
         const cells = cellsOf(held).map((cell, at) => (at >= Number(asked.start) && at <= Number(asked.end) ? cell : undefined));
-        expect(cellsOf(within(held, asked))).toEqual(cells);
+        expect(cellsOf(rangesWithin(held, asked))).toEqual(cells);
       }),
     );
   });

@@ -16,7 +16,7 @@ import {
   writeUnlockArguments,
 } from '../../src/nlm/arguments.ts';
 import { type NlmStatus, type NlmVersion, nlmVersions } from '../../src/nlm/nlm.ts';
-import { readMonitoring, readMonitorResult, readStateChange, writeMonitoring, writeMonitorResult, writeStateChange } from '../../src/nlm/nsm.ts';
+import { readMonitorRequest, readMonitorResult, readStateChange, writeMonitorRequest, writeMonitorResult, writeStateChange } from '../../src/nlm/nsm.ts';
 import { readShareResult, readStatusResult, readTestResult, writeShareResult, writeStatusResult, writeTestResult } from '../../src/nlm/results.ts';
 
 function written(write: (writer: ByteWriter) => void): Buffer {
@@ -151,7 +151,7 @@ test('reading returns the arguments and results that were written', () => {
       const free = { name: wanted.caller, state: asked.state };
       expect(again((to) => writeFreeArguments(to, free), readFreeArguments)).toEqual(free);
       const monitoring = { name: wanted.caller, informed: { name: 'localhost', program: 100_021, version: 4, procedure: 16 }, secret: Buffer.alloc(16, 7) };
-      expect(again((to) => writeMonitoring(to, monitoring), readMonitoring)).toEqual(monitoring);
+      expect(again((to) => writeMonitorRequest(to, monitoring), readMonitorRequest)).toEqual(monitoring);
       const monitored = { accepted: exclusive, state: asked.state };
       expect(again((to) => writeMonitorResult(to, monitored), readMonitorResult)).toEqual(monitored);
       expect(again((to) => writeStateChange(to, free), readStateChange)).toEqual(free);
@@ -161,7 +161,7 @@ test('reading returns the arguments and results that were written', () => {
 });
 
 test('random bytes are read or refused with WireError', () => {
-  const readers = [readFreeArguments, readShareArguments, readShareResult, readStatusResult, readMonitoring, readMonitorResult, readStateChange];
+  const readers = [readFreeArguments, readShareArguments, readShareResult, readStatusResult, readMonitorRequest, readMonitorResult, readStateChange];
   const versioned = [readLockArguments, readTestArguments, readTestResult, readUnlockArguments];
   fc.assert(
     fc.property(version, bytes(200), (asVersion, garbage) => {

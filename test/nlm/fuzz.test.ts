@@ -7,15 +7,15 @@ import { silentLog } from '../../src/base/log.ts';
 import { writeFreeArguments, writeLockArguments, writeShareArguments } from '../../src/nlm/arguments.ts';
 import type { LockDependencies } from '../../src/nlm/dependencies.ts';
 import { LockService } from '../../src/nlm/lock-service.ts';
-import { Monitored, MonitoredRecord } from '../../src/nlm/monitored.ts';
+import { MonitoredClients, MonitoredRecord } from '../../src/nlm/monitored.ts';
 import { nlmProcedures, nlmProgram, nlmVersions } from '../../src/nlm/nlm.ts';
 import { nsmProgram, writeStateChange } from '../../src/nlm/nsm.ts';
 import { nlm } from '../../src/nlm/procedures.ts';
 import { writeStatusResult } from '../../src/nlm/results.ts';
 import { statd } from '../../src/nlm/statd.ts';
-import { type AnswerContext, answer, encodeAnswer } from '../../src/rpc/program.ts';
+import { type DispatchContext, dispatchCall, encodeReplySafely } from '../../src/rpc/program.ts';
 import { assertInTime, fuzzMilliseconds } from '../support/fuzz.ts';
-import { Disk } from '../support/lock-world.ts';
+import { Disk } from '../support/lock-fixture.ts';
 import { decodeReply, encodeCall } from '../support/rpc-client.ts';
 import { settle, VirtualTimers } from '../support/virtual-timers.ts';
 
@@ -68,7 +68,7 @@ async function run(steps: readonly Step[]): Promise<void> {
   const faults: unknown[] = [];
   const disk = new Disk();
   const dependencies: LockDependencies = {
-    questions: {
+    callbacks: {
       admits: (client) => client !== clients[2],
       identify: (handle) => (handle.length === 6 ? handle.toString('latin1') : undefined),
       permit: (handle, _caller, exclusive) => (handle.at(-1) === 0x32 && exclusive ? 'read-only' : 'yes'),
@@ -77,12 +77,12 @@ async function run(steps: readonly Step[]): Promise<void> {
     call: () => Promise.resolve({ kind: 'unanswered', reason: 'nobody', arrived: false }),
     log: silentLog,
   };
-  const service = new LockService({ dependencies, monitored: new Monitored(new MonitoredRecord(), disk), firstCookie: 0 });
+  const service = new LockService({ dependencies, monitored: new MonitoredClients(new MonitoredRecord(), disk), firstCookie: 0 });
   const programs = new Map([
     [nlmProgram, nlm(service, dependencies, server)],
     [nsmProgram, statd(service)],
   ]);
-  const answering: AnswerContext = { programs, replies: undefined, fault: (procedure, error) => faults.push(procedure, error) };
+  const answering: DispatchContext = { programs, replies: undefined, fault: (procedure, error) => faults.push(procedure, error) };
 
   const ask = async (client: Ipv4, given: Step) => {
     const program = given.procedure === 24 ? nsmProgram : nlmProgram;
@@ -91,13 +91,13 @@ async function run(steps: readonly Step[]): Promise<void> {
     const message = Buffer.from(encodeCall({ xid: 1, program, version, procedure }, (to) => writeArguments(to, given)));
     const header = 40;
     for (const [at, bits] of given.flips) if (header + at < message.length) message[header + at]! ^= bits;
-    const reply = await answer(
+    const reply = await dispatchCall(
       answering,
       { client, port: 700, transport: given.transport },
       given.cut === undefined ? message : message.subarray(0, header + given.cut),
     );
     const writer = new ByteWriter();
-    encodeAnswer(answering, writer, reply);
+    encodeReplySafely(answering, writer, reply);
     expect(decodeReply(writer.bytes()).xid).toBe(1);
   };
   for (const given of steps) {
@@ -108,13 +108,13 @@ async function run(steps: readonly Step[]): Promise<void> {
   for (const client of clients) service.release(client, 'the end');
   await settle();
   const lock = { caller: 'n', handle: Buffer.from('file 0'), ownerHandle: Buffer.alloc(0), svid: 99, offset: 0n, length: 0n };
-  const asker = { client: clients[0]!, port: 700, transport: 'tcp', server, version: 4, credential: { flavor: 'none' } } as const;
-  expect(service.test(asker, { cookie: Buffer.alloc(0), exclusive: true, lock }).status).toBe('GRANTED');
+  const client = { client: clients[0]!, port: 700, transport: 'tcp', server, version: 4, credential: { flavor: 'none' } } as const;
+  expect(service.test(client, { cookie: Buffer.alloc(0), exclusive: true, lock }).status).toBe('GRANTED');
   service.close();
 }
 
 test(
-  'random calls are always answered, cause no fault, and leave no locks in the end',
+  'random calls are always answered, cause no internal error, and leak no locks',
   async () => {
     await assertInTime(fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 60 }), run));
   },

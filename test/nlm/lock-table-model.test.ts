@@ -79,7 +79,7 @@ class Comparison {
 
   settle(): void {
     const last = this.pending.pop();
-    if (last !== undefined) this.table.settle(last.grant);
+    if (last !== undefined) this.table.confirm(last.grant);
   }
 
   free({ owner }: Asked): void {

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
-import { Journal } from '../../src/base/journal.ts';
-import { Monitored, type MonitoredEntry, MonitoredRecord, nextState } from '../../src/nlm/monitored.ts';
+import { Journal } from '../../src/base/journal/journal.ts';
+import { MonitoredClients, type MonitoredEntry, MonitoredRecord, nextState } from '../../src/nlm/monitored.ts';
 import { openLocks, systemTimers } from '../../src/nlm/server.ts';
 
 const server = ipv4('10.0.0.254');
@@ -24,10 +24,10 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-function open(): Monitored {
+function open(): MonitoredClients {
   const record = new MonitoredRecord();
   journal = Journal.open<MonitoredEntry>(join(folder, 'locks-monitored'), (entry) => record.replay(entry));
-  return new Monitored(record, journal);
+  return new MonitoredClients(record, journal);
 }
 
 test.each([
@@ -50,7 +50,7 @@ describe('what is on disk', () => {
     monitored = open();
     expect(monitored.state).toBe(3);
     expect([...monitored.clients]).toEqual([{ client: one, server, holds: true }]);
-    monitored.lose(one);
+    monitored.markLocksLost(one);
     await journal?.close();
     monitored = open();
     expect([...monitored.clients]).toEqual([{ client: one, server, holds: false }]);
@@ -87,7 +87,7 @@ describe('what is on disk', () => {
 test('a client that cannot be recorded is dropped', async () => {
   const record = new MonitoredRecord();
   const full = { size: 0, isLost: false, append: () => {}, stable: () => Promise.reject(new Error('full')), compact: () => {} };
-  const monitored = new Monitored(record, full);
+  const monitored = new MonitoredClients(record, full);
   await expect(monitored.hold(one, server)).rejects.toThrow('full');
   expect(monitored.holds(one)).toBe(false);
   await expect(monitored.hold(one, server)).rejects.toThrow('full');
@@ -99,7 +99,7 @@ test('damaged lines are left out and named, and the state number is still a new 
   const events: object[] = [];
   const locks = openLocks({
     path,
-    questions: { admits: () => true, identify: () => undefined, permit: () => 'yes' },
+    callbacks: { admits: () => true, identify: () => undefined, permit: () => 'yes' },
     log: (_level, event, fields) => events.push({ event, ...fields }),
     timers: { ...systemTimers, now: () => 1_750_000_000_000 },
     caller: { call: () => new Promise(() => {}), close: () => {} },

@@ -6,7 +6,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { silentLog } from '../../src/base/log.ts';
 import type { Service } from '../../src/base/service.ts';
-import { Turns } from '../../src/nlm/call-turns.ts';
+import { CallLimiter } from '../../src/nlm/call-limiter.ts';
 import type { RemoteCall } from '../../src/nlm/remote-call.ts';
 import { openRpcClient, type RpcClient } from '../../src/nlm/rpc-client.ts';
 import { nullProcedure, type Procedure, type Program, type Transport } from '../../src/rpc/program.ts';
@@ -143,12 +143,12 @@ async function callSomething(target: number, transport: Transport) {
   return caller(mapper.port).call(echoCall({ transports: [transport] }));
 }
 
-describe('turns', () => {
+describe('concurrency limits', () => {
   const limits = { underWay: 3, underWayPerPeer: 2, waitingPerPeer: 3 };
   const never = new Promise<number>(() => {});
 
   test('the number of calls at once is limited for one machine and for all', async () => {
-    const turns = new Turns(limits);
+    const turns = new CallLimiter(limits);
     const begun: string[] = [];
     const finish: (() => void)[] = [];
     const work = (name: string) => () => {
@@ -168,7 +168,7 @@ describe('turns', () => {
   });
 
   test('a machine with too many waiting calls is refused further ones, and others are not', () => {
-    const turns = new Turns(limits);
+    const turns = new CallLimiter(limits);
     const taken = Array.from({ length: 8 }, () => turns.take('a', () => never) !== undefined);
     expect(taken).toEqual([true, true, true, true, true, false, false, false]);
     expect(turns.take('b', () => never)).toBeDefined();

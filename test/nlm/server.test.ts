@@ -11,7 +11,7 @@ import type { Service } from '../../src/base/service.ts';
 import { NotReady } from '../../src/nfs/not-ready.ts';
 import { writeFreeArguments, writeLockArguments, writeShareArguments, writeUnlockArguments } from '../../src/nlm/arguments.ts';
 import { nlmProcedures, nlmProgram, nlmVersions } from '../../src/nlm/nlm.ts';
-import { nsmProcedures, nsmProgram, readMonitorResult, writeMonitoring, writeStateChange } from '../../src/nlm/nsm.ts';
+import { nsmProcedures, nsmProgram, readMonitorResult, writeMonitorRequest, writeStateChange } from '../../src/nlm/nsm.ts';
 import { readShareResult, readStatusResult, readTestResult, writeStatusResult } from '../../src/nlm/results.ts';
 import { openRpcClient } from '../../src/nlm/rpc-client.ts';
 import { type LockServer, type Locks, openLocks, startLockServer } from '../../src/nlm/server.ts';
@@ -37,7 +37,7 @@ let nodes: LockNode[] = [];
 async function start(): Promise<void> {
   locks = openLocks({
     path: join(folder, 'locks-monitored'),
-    questions: {
+    callbacks: {
       admits: (client) => client === one || client === two,
       identify: (handle) => (handle.toString().startsWith('file') ? handle.toString() : undefined),
       permit: () => 'yes',
@@ -56,7 +56,7 @@ async function stop(): Promise<void> {
 
 beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), 'farm-nlm-'));
-  mapperPort = randomInt(10_000, 32_000); // below those that the kernel gives away
+  mapperPort = randomInt(10_000, 32_000); // below the ephemeral range
   await start();
   nodes = [await startLockNode({ address: one, portmapPort: mapperPort }), await startLockNode({ address: two, portmapPort: mapperPort })];
 });
@@ -68,7 +68,7 @@ afterEach(async () => {
 });
 
 test('a lock waits for a tree that is being opened', async () => {
-  const identify = vi.spyOn(locks.dependencies.questions, 'identify').mockImplementationOnce(() => {
+  const identify = vi.spyOn(locks.dependencies.callbacks, 'identify').mockImplementationOnce(() => {
     throw new NotReady(Promise.resolve());
   });
   expect(await nodes[0]?.lock(server, wide, 1)).toBe('GRANTED');
@@ -149,7 +149,7 @@ describe('callbacks', () => {
 });
 
 describe('a restart', () => {
-  test('after a restart of the server, nodes are told its new state and take their locks back', async () => {
+  test('after a server restart, nodes are notified and reclaim their locks', async () => {
     const [first, second] = nodes;
     const { state } = locks.service;
     await first!.lock(server, wide, 1);
@@ -218,7 +218,7 @@ describe('the wire', () => {
     const { exchange, close } = await tcpExchange(portOf(nsmProgram));
     const monitoring = { name: 'n1', informed: { name: 'n2', program: nlmProgram, version: 4, procedure: 16 }, secret: Buffer.alloc(16) };
     const call = (procedure: number) =>
-      encodeCall({ xid: procedure, program: nsmProgram, version: 1, procedure }, (writer) => writeMonitoring(writer, monitoring));
+      encodeCall({ xid: procedure, program: nsmProgram, version: 1, procedure }, (writer) => writeMonitorRequest(writer, monitoring));
     const { state } = locks.service;
     expect(readMonitorResult(decodeReply(await exchange(call(nsmProcedures.MON))).results)).toEqual({ accepted: false, state });
     expect(readMonitorResult(decodeReply(await exchange(call(nsmProcedures.STAT))).results)).toEqual({ accepted: false, state });

@@ -115,10 +115,10 @@ describe('an overlay template', () => {
     ['{{node.list}}', '1:1', '"node.list" is no text but has parts: say which'],
     ['{{node.constructor}}', '1:1', '"node.constructor" is not there'],
     ['{{../name}}', '1:1', '"../name": there is nothing to have a "name"'],
-  ])('a missing value is an error in %s', (text, place, complaint) => {
+  ])('a missing value is an error in %s', (text, place, errorText) => {
     const context = { farm: {}, nodes: [{ name: 'n1', list: [{ a: 1 }] }] };
     expect(errorOf(() => render('a$$HOST={{node.name}}$$.hbs', text, context)).message).toBe(
-      `/overlay/a$$HOST={{node.name}}$$.hbs:${place}: for node n1: ${complaint}`,
+      `/overlay/a$$HOST={{node.name}}$$.hbs:${place}: for node n1: ${errorText}`,
     );
   });
 

@@ -101,14 +101,14 @@ describe('a template for each node', () => {
       fc.property(fc.array(piece, { maxLength: 4 }), (pieces) => {
         const text = pieces.join('');
         const nodes = context.nodes.slice(0, 40);
-        const anew = nodes.flatMap((node) =>
+        const again = nodes.flatMap((node) =>
           renderOverlay([{ path: 'a-{{node.name}}.hbs', origin: 'a', mode: 0o644, size: 0, body: { kind: 'template', bytes: Buffer.from(text) } }], {
             ...context,
             nodes: [node],
           }),
         );
         // `nodes` is read by none of the pieces.
-        const sorted = [...anew].sort((a, b) => (a.path < b.path ? -1 : 1));
+        const sorted = [...again].sort((a, b) => (a.path < b.path ? -1 : 1));
         const files = renderOverlay(
           [{ path: 'a-{{node.name}}.hbs', origin: 'a', mode: 0o644, size: 0, body: { kind: 'template', bytes: Buffer.from(text) } }],
           {
@@ -132,7 +132,7 @@ describe('a template for each node', () => {
   });
 });
 
-describe('a template for people', () => {
+describe('a template for users and groups', () => {
   it.each([
     ['{{user.uid}}.user.hbs', '{{user.name}} of {{nodes.length}}', ['1001.user: ann of 300', '1002.user: bob of 300']],
     ['{{group.name}}.group.hbs', '{{users.length}}', ['students.group: 2']],

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { sentence } from '../../src/base/errors.ts';
+import { errorMessage } from '../../src/base/errors.ts';
 import { renderOverlay, sourceRenderer } from '../../src/overlay/render.ts';
 import { readOverlaySources } from '../../src/overlay/sources.ts';
 import type { OverlayFile } from '../../src/tree/graft.ts';
@@ -18,7 +18,7 @@ function refusal(content: string | Buffer): string {
   try {
     rendered(content);
   } catch (error) {
-    return sentence(error);
+    return errorMessage(error);
   }
   return 'accepted';
 }
@@ -84,7 +84,7 @@ it.each([
   'mode=u=rw',
   'owner=Ms Brook mode=0600',
   'owner=munge group=munge plian',
-])('the first line "%s" is refused: a file could be open to everybody by a typing error', (words) =>
+])('the first line "%s" is rejected, since a typo could make a file world-readable', (words) =>
   expect(refusal(`{{!-- ${words} --}}\nsecret\n`)).toMatch(/^\/o\/etc\/key\.hbs:1: \S+ says neither mode, owner nor group$/),
 );
 

@@ -1,11 +1,11 @@
-// room.txt: how it is read, changed and kept, and where the browser draws machines that it does not have.
+// Tests parsing, editing and saving room.txt, and the placement of unlisted machines.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import type { FollowedFarm } from '../../src/farm/published/live.ts';
-import { afterPutting, arranged, neighbour } from '../../src/page/browser/layout.ts';
+import { placesAfterDrop, assignPlaces, neighbour } from '../../src/page/browser/layout.ts';
 import { readPlan, withPlaces } from '../../src/page/plan.ts';
 import { PlanFile } from '../../src/page/plan-file.ts';
 
@@ -13,7 +13,7 @@ const isNode = (name: string) => /^n\d+$/.test(name);
 const at = (column: number, row: number) => ({ column, row });
 const places = (all: Record<string, ReturnType<typeof at>>) => new Map(Object.entries(all));
 
-test('a line is a row, a dot an empty place, and a line of comment no row', () => {
+test('a line is a row, a dot is an empty cell, and comments are skipped', () => {
   expect(readPlan('# window\nn1 . n2 # door\n\n\tn3', isNode)).toEqual({ places: places({ n1: at(0, 0), n2: at(2, 0), n3: at(0, 2) }), troubles: [] });
 });
 
@@ -21,12 +21,12 @@ test.each([
   ['n1\n#\nn2 n1', 'room.txt line 3: n1 has a place already'],
   ['n1 pc7 pc8\nn2', 'room.txt line 1: pc7 is no node of this farm (and 1 more)'],
   [`n1 n2${' .'.repeat(200)} n3`, 'room.txt line 1: n3 stands beyond 200 columns or 2000 rows'],
-])('a name that cannot be used costs only its own place (%#)', (text, says) => {
+])('an invalid name affects only its own cell (%#)', (text, says) => {
   const plan = readPlan(text, isNode);
   expect([[...plan.places.keys()], plan.troubles[0]?.says]).toEqual([['n1', 'n2'], says]);
 });
 
-test('a change keeps comments and names of no node, and refuses a place that is taken', () => {
+test('an edit keeps comments and unknown names, and rejects an occupied cell', () => {
   expect(withPlaces('# window\nn1 old n2 # door\n', places({ n1: at(1, 2) }), isNode)).toBe('# window\n.    old  n2   # door\n.\n.    n1\n');
   expect(() => withPlaces('n1 n2', places({ n1: at(1, 0) }), isNode)).toThrow('n2 stands at that place');
 });
@@ -38,8 +38,8 @@ test('after any series of drags the file has every machine where the page has sh
     let text = '';
     for (const [name, column, row] of all) {
       const own = readPlan(text, isNode).places;
-      const shown = arranged(names, own, 3);
-      const changes = afterPutting(name, at(column, row), shown, own);
+      const shown = assignPlaces(names, own, 3);
+      const changes = placesAfterDrop(name, at(column, row), shown, own);
       text = withPlaces(text, changes, isNode);
       expect(readPlan(text, isNode)).toEqual({ places: new Map([...shown, ...changes, [name, at(column, row)]]), troubles: [] });
     }
@@ -47,8 +47,8 @@ test('after any series of drags the file has every machine where the page has sh
   fc.assert(check, { seed: 25 });
 });
 
-test('machines without a place stand below the plan, and arrow keys skip gaps', () => {
-  const all = arranged(['n1', 'n2', 'n3', 'n4', 'n5'], places({ n1: at(0, 0), n2: at(3, 0) }), 2);
+test('unplaced machines appear below the plan, and arrow keys skip gaps', () => {
+  const all = assignPlaces(['n1', 'n2', 'n3', 'n4', 'n5'], places({ n1: at(0, 0), n2: at(3, 0) }), 2);
   expect([all.get('n3'), all.get('n5')]).toEqual([at(0, 1), at(0, 2)]);
   expect([at(1, 0), at(0, 1), at(-1, 0)].map((step) => neighbour(all, at(0, 0), step))).toEqual(['n2', 'n3', undefined]);
 });
@@ -69,7 +69,7 @@ test.each([
   expect(file.read()).toEqual({ places: places({ n1: at(0, 0), n2: at(1, 0) }), troubles: [] });
 });
 
-test('a directory of that name is a trouble', () => {
+test('a directory of that name is reported as a problem', () => {
   const { file, path } = planFile();
   mkdirSync(path);
   expect(file.read().troubles).toMatchObject([{ says: expect.stringContaining('room.txt is no file') }]);

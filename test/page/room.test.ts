@@ -1,11 +1,11 @@
-// The room as the server makes it from the status: troubles, events, the last hour and metrics.
+// Tests the room model derived from the status: alerts, events, history and metrics.
 import { expect, test } from 'vitest';
 import { silentLog } from '../../src/base/log.ts';
 import { nodeFindings } from '../../src/farm/explain/doctor-nodes.ts';
 import type { FarmStatus, NodeStatus } from '../../src/farm/machines/status.ts';
 import { LastHour } from '../../src/page/last-hour.ts';
 import { metricsText } from '../../src/page/metrics.ts';
-import { openRoom, roomJson } from '../../src/page/room.ts';
+import { publicRoom, roomJson } from '../../src/page/room.ts';
 import { Watchers } from '../../src/page/watchers.ts';
 import { facts, measures } from '../cluster/facts.ts';
 
@@ -16,7 +16,7 @@ function node(id: number, stage: NodeStatus['stage'], utilization = 0.5): NodeSt
 
 const statusOf = (...nodes: readonly NodeStatus[]): FarmStatus => ({ farm: 'lab', serving: true, nodes, unknown: [] });
 
-test('nodes with the same trouble share one finding, and those that are off, boot or run their own disk have none', () => {
+test('nodes with the same problem share one alert; nodes that are off, booting or on local disk have none', () => {
   const nodes = [node(1, 'silent'), node(2, 'silent'), node(3, 'root'), node(4, 'leaving'), node(5, 'menu'), node(6, 'up'), node(7, 'off')];
   expect(nodeFindings(nodes, 60_000).map(({ says }) => says)).toEqual(['n[1-2]: no more reports, and no shutdown']);
   expect(nodeFindings(nodes, 3_600_000).map((finding) => finding.nodes)).toEqual([['n1', 'n2'], ['n3']]);
@@ -24,37 +24,37 @@ test('nodes with the same trouble share one finding, and those that are off, boo
 
 test('a browser gets the room once, then only changes, and nothing after its login has ended', () => {
   let [status, isSignedIn] = [statusOf(node(1, 'up'), node(2, 'up'), node(3, 'up')), true];
-  const watchers = new Watchers(() => openRoom(status, 0), silentLog);
+  const watchers = new Watchers(() => publicRoom(status, 0), silentLog);
   const heard: unknown[] = [];
-  watchers.source({ client: undefined, mayGoOn: () => isSignedIn })({
+  watchers.source({ client: undefined, isAuthorized: () => isSignedIn })({
     send: (event, data) => heard.push([event, JSON.parse(data)]),
     end: () => heard.push('end'),
   });
-  expect(heard.splice(0)).toEqual([['room', roomJson(openRoom(status, 0))]]);
-  watchers.look();
+  expect(heard.splice(0)).toEqual([['room', roomJson(publicRoom(status, 0))]]);
+  watchers.pushUpdate();
   status = statusOf(node(1, 'up'), node(2, 'up', 1));
-  watchers.look();
+  watchers.pushUpdate();
   isSignedIn = false;
-  watchers.look();
-  expect(heard).toEqual([['change', {}], ['change', { machines: { n2: openRoom(status, 0).machines.get('n2'), n3: null } }], 'end']);
+  watchers.pushUpdate();
+  expect(heard).toEqual([['change', {}], ['change', { machines: { n2: publicRoom(status, 0).machines.get('n2'), n3: null } }], 'end']);
 });
 
 test('a login that cannot be read ends the streams, and not the server', () => {
   const heard: string[] = [];
   const watchers = new Watchers(
-    () => openRoom(statusOf(), 0),
+    () => publicRoom(statusOf(), 0),
     (_level, event) => heard.push(event),
   );
   const mayGoOn = (): never => {
     throw new Error('EMFILE');
   };
-  watchers.source({ client: undefined, mayGoOn })({ send: () => {}, end: () => heard.push('end') });
-  watchers.look();
+  watchers.source({ client: undefined, isAuthorized: mayGoOn })({ send: () => {}, end: () => heard.push('end') });
+  watchers.pushUpdate();
   expect(heard).toEqual(['page.failed', 'end']);
 });
 
 test('a machine that has left its loader for its own disk is away after some minutes', () => {
-  const isAway = (now: number) => [...openRoom(statusOf(node(1, 'menu'), node(2, 'root')), now).machines.values()].map((machine) => machine.isAway);
+  const isAway = (now: number) => [...publicRoom(statusOf(node(1, 'menu'), node(2, 'root')), now).machines.values()].map((machine) => machine.isAway);
   expect([isAway(60_000), isAway(3_600_000)]).toEqual([
     [false, false],
     [true, false],

@@ -2,10 +2,10 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
-import { orderByIpmi, stateIn } from '../../src/power/ipmi.ts';
-import { standIn } from '../support/on-path.ts';
+import { powerByIpmi, stateIn } from '../../src/power/ipmi.ts';
+import { fakeProgram } from '../support/on-path.ts';
 
-const tool = standIn(
+const tool = fakeProgram(
   'ipmitool',
   `const { readFileSync, writeFileSync } = require('node:fs');
 const state = __dirname + '/state';
@@ -43,7 +43,7 @@ describe('power by IPMI', () => {
   ] as const)('a machine that is %s, %s: %j', async (state, order, asked, outcome) => {
     at(state);
     const before = tool.calls().length;
-    expect(await orderByIpmi(power, order, directory)).toEqual(outcome);
+    expect(await powerByIpmi(power, order, directory)).toEqual(outcome);
     const calls = tool.calls().slice(before);
     expect(calls).toEqual(
       asked.map((word) => ['-I', 'lanplus', '-H', '10.9.0.1', '-U', 'admin', '-f', passwordFile, '-L', 'ADMINISTRATOR', '-v', 'chassis', 'power', word]),
@@ -51,47 +51,47 @@ describe('power by IPMI', () => {
     expect(JSON.stringify(calls)).not.toContain('geheim');
   });
 
-  it('quotes a failure of ipmitool that is no refusal', async () => {
+  it('quotes ipmitool errors other than refusals', async () => {
     refuseAdministrator('Node busy');
-    await expect(orderByIpmi(power, 'on', directory)).rejects.toThrow(/ipmitool ended with 1:\s+Node busy/);
+    await expect(powerByIpmi(power, 'on', directory)).rejects.toThrow(/ipmitool ended with 1:\s+Node busy/);
   });
 
   it.each(['Set Session Privilege Level to ADMINISTRATOR failed: Unknown (0x81)', 'RAKP 2 message indicates an error : unauthorized role requested'])(
     'logs in as operator after "%s", unless farm.yaml names the privilege',
     async (message) => {
       refuseAdministrator(message);
-      expect(await orderByIpmi(power, 'off', directory)).toMatchObject({ kind: 'told' });
+      expect(await powerByIpmi(power, 'off', directory)).toMatchObject({ kind: 'told' });
       const levels = tool.calls().map((args) => args[args.indexOf('-L') + 1]);
       expect(levels.slice(-3)).toEqual(['ADMINISTRATOR', 'OPERATOR', 'OPERATOR']);
-      await expect(orderByIpmi({ ...power, privilege: 'administrator' }, 'on', directory)).rejects.toThrow('does not grant user admin the privilege');
+      await expect(powerByIpmi({ ...power, privilege: 'administrator' }, 'on', directory)).rejects.toThrow('does not grant user admin the privilege');
     },
   );
 
   it('says that a controller does not answer', async () => {
     refuseAdministrator('Get Auth Capabilities error');
-    await expect(orderByIpmi(power, 'on', directory)).rejects.toMatchObject({ code: 'power.silent' });
+    await expect(powerByIpmi(power, 'on', directory)).rejects.toMatchObject({ code: 'power.silent' });
   });
 
   it('tries a wrong password only once', async () => {
     const before = tool.calls().length;
     writeFileSync(passwordFile, 'wrong\n');
-    await expect(orderByIpmi(power, 'on', directory)).rejects.toThrow('10.9.0.1 refuses the password of user admin');
+    await expect(powerByIpmi(power, 'on', directory)).rejects.toThrow('10.9.0.1 refuses the password of user admin');
     expect(tool.calls().length).toBe(before + 1);
   });
 
   it.each([
     ['is open to others', () => chmodSync(passwordFile, 0o644), /others may read/],
     ['is empty', () => writeFileSync(passwordFile, '\n'), /first line .* is empty/],
-  ])('refuses a password file that %s', async (_name, spoil, complaint) => {
+  ])('refuses a password file that %s', async (_name, spoil, errorText) => {
     spoil();
     const before = tool.calls().length;
-    await expect(orderByIpmi(power, 'on', directory)).rejects.toThrow(complaint);
+    await expect(powerByIpmi(power, 'on', directory)).rejects.toThrow(errorText);
     expect(tool.calls().length).toBe(before);
   });
 
   it('names the keys that farm.yaml lacks', async () => {
-    await expect(orderByIpmi({ kind: 'ipmi', user: 'admin' }, 'on', directory)).rejects.toThrow('`power.ipmi` has no address, no password_file');
-    await expect(orderByIpmi({ ...power, password_file: 'nowhere' }, 'on', directory)).rejects.toThrow(/there is no password file/);
+    await expect(powerByIpmi({ kind: 'ipmi', user: 'admin' }, 'on', directory)).rejects.toThrow('`power.ipmi` has no address, no password_file');
+    await expect(powerByIpmi({ ...power, password_file: 'nowhere' }, 'on', directory)).rejects.toThrow(/there is no password file/);
   });
 
   it('reads a state only from the line that ipmitool prints', () => {

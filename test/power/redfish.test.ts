@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { FarmError } from '../../src/base/errors.ts';
-import type { PowerOrder } from '../../src/power/order.ts';
-import { orderByRedfish, orderSystem } from '../../src/power/redfish.ts';
-import type { RedfishDoor } from '../../src/power/redfish-answer.ts';
+import type { PowerCommand } from '../../src/power/command.ts';
+import { powerByRedfish, runSystemCommand } from '../../src/power/redfish.ts';
+import type { RedfishTransport } from '../../src/power/redfish-response.ts';
 import { expiredCertificate, renewedCertificate, serverCertificate } from '../boot/http/certificates.ts';
 import { assertInTime } from '../support/fuzz.ts';
 import { RedfishService } from '../support/redfish-service.ts';
@@ -29,12 +29,12 @@ beforeEach(async () => {
 afterEach(() => service.close());
 afterAll(() => rmSync(directory, { recursive: true }));
 
-const give = (order: PowerOrder, more: object = {}) =>
-  orderByRedfish({ kind: 'redfish', address: service.address, user: 'admin', password_file: 'bmc', ca: 'ca.pem', ...more }, order, directory);
+const give = (order: PowerCommand, more: object = {}) =>
+  powerByRedfish({ kind: 'redfish', address: service.address, user: 'admin', password_file: 'bmc', ca: 'ca.pem', ...more }, order, directory);
 const failure = (reason: RegExp) => ({ kind: 'failed', reason: expect.stringMatching(reason) });
 const told = (detail: string) => ({ kind: 'told', detail });
 
-function answering(resourceAt: (link: string) => unknown): RedfishDoor {
+function answering(resourceAt: (link: string) => unknown): RedfishTransport {
   return async ({ link }) => ({ url: new URL(`https://${service.address}`), status: 200, headers: {}, text: JSON.stringify(resourceAt(link)) });
 }
 
@@ -76,9 +76,9 @@ describe('power by Redfish', () => {
     [{ message: 'The fan is broken.' }, /status 409: The fan is broken\.$/],
     [{ message: 'See below.', '@Message.ExtendedInfo': [{ MessageId: 'Fan.1.Broken', Message: 'The fan is broken.' }] }, /409: The fan is broken\.$/],
     [{ message: 'See below.', '@Message.ExtendedInfo': [{ MessageId: 'Fan.1.Broken' }] }, /409: Fan\.1\.Broken$/],
-  ])('quotes the most exact message of %j', async (error, complaint) => {
+  ])('quotes the most exact message of %j', async (error, errorText) => {
     service.odd.set(reset, { status: 409, body: { error } });
-    expect(await give('on')).toMatchObject(failure(complaint));
+    expect(await give('on')).toMatchObject(failure(errorText));
   });
 
   it('shows the state of a system that cannot be switched', async () => {
@@ -107,9 +107,9 @@ describe('power by Redfish', () => {
     ['no collection', {}, /Members/],
     ['no system', { Members: [] }, /0 computer systems/],
     ['too much', ' '.repeat(2 ** 20 + 1), /more than 1048576 bytes/],
-  ])('refuses a service that answers with %s', async (_name, body, complaint) => {
+  ])('refuses a service that answers with %s', async (_name, body, errorText) => {
     service.odd.set(systems, { status: 200, body });
-    expect(await give('on')).toMatchObject(failure(complaint));
+    expect(await give('on')).toMatchObject(failure(errorText));
   });
 
   it('finds a system on any page, and asks which of several is meant', async () => {
@@ -120,12 +120,12 @@ describe('power by Redfish', () => {
     expect([...service.states.values()]).toEqual(['Off', 'Off', 'Off', 'Off', 'On']);
   });
 
-  it('gives up a list whose pages have no end', async () => {
-    const door = answering(() => ({ Members: [], 'Members@odata.nextLink': systems }));
-    await expect(orderSystem(door, 'on', undefined)).rejects.toThrow('more than 100 pages');
+  it('gives up on endless pagination', async () => {
+    const transport = answering(() => ({ Members: [], 'Members@odata.nextLink': systems }));
+    await expect(runSystemCommand(transport, 'on', undefined)).rejects.toThrow('more than 100 pages');
   });
 
-  it('follows redirects, but not in a circle', async () => {
+  it('follows redirects, but not loops', async () => {
     for (const path of [systems, reset]) service.odd.set(path, { status: 308, headers: { location: `https://${service.address}${path}/` } });
     expect(await give('on')).toEqual(told('On'));
     service.odd.set(systems, { status: 308, headers: { location: systems } });
@@ -148,8 +148,8 @@ describe('power by Redfish', () => {
     const lists = fc.oneof(fc.jsonValue(), fc.constant({ Members: [{ '@odata.id': '/1' }] }));
     await assertInTime(
       fc.asyncProperty(lists, fc.jsonValue(), async (list, system) => {
-        const door = answering((link) => (link === systems ? list : system));
-        await orderSystem(door, 'on', undefined).catch((error) => expect(error).toBeInstanceOf(FarmError));
+        const transport = answering((link) => (link === systems ? list : system));
+        await runSystemCommand(transport, 'on', undefined).catch((error) => expect(error).toBeInstanceOf(FarmError));
       }),
       { most: 100, milliseconds: 500 },
     );
@@ -186,7 +186,7 @@ describe('logging in to a Redfish service', () => {
     expect([service.resets, service.logins, service.sessions.size]).toEqual([['On'], logins, 0]);
   });
 
-  it.each([undefined, 100])('tries a wrong password once (life of sessions: %s)', async (life) => {
+  it.each([undefined, 100])('tries a wrong password once (session lifetime: %s)', async (life) => {
     service.sessionLife = life;
     expect(await give('on', { password_file: 'wrong' })).toMatchObject(failure(/refuses user admin/));
     expect(service.wrongPasswords).toBe(1);
@@ -205,7 +205,7 @@ describe('logging in to a Redfish service', () => {
     expect(service.sessions.size).toBe(0);
   });
 
-  it('reports a session that stays open, and the order as done', async () => {
+  it('reports a session left open, and the command as successful', async () => {
     service.sessionLife = 100;
     service.odd.set('/redfish/v1/SessionService/Sessions/t1', { status: 500 });
     expect(await give('on')).toEqual(told(expect.stringMatching(/^On \(the session stays open: .* status 500\)$/)));

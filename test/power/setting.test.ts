@@ -1,6 +1,6 @@
 // Tests `power:` of farm.yaml, and the parts of it that nodes inherit from their profiles.
 import { describe, expect, it } from 'vitest';
-import { sentence } from '../../src/base/errors.ts';
+import { errorMessage } from '../../src/base/errors.ts';
 import { parseFarm } from '../../src/farm/config/config.ts';
 
 function powerOf(profiles: string, node: string): unknown {
@@ -14,7 +14,7 @@ nodes:
     const [only] = parseFarm(text, '/lab').nodes;
     return [only?.profile.power, only?.profile.origins['power']];
   } catch (error) {
-    return sentence(error);
+    return errorMessage(error);
   }
 }
 
@@ -40,7 +40,7 @@ describe('`power` of a node', () => {
     [', power: { ipmi: { adress: x } }', /adress.*address/s],
     [', power: { ipmi: { address: "-x" } }', /expected the address or the name of the management controller/],
     [', power: { ipmi: { address: 10.9.0.1, password: secret } }', /power\.ipmi\.password: there is no such key/],
-  ])('is refused: %s', (node, complaint) => {
-    expect(powerOf('{ default: {} }', node)).toMatch(complaint);
+  ])('is refused: %s', (node, errorText) => {
+    expect(powerOf('{ default: {} }', node)).toMatch(errorText);
   });
 });

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { operations } from '../../src/page/api/answer.ts';
+import { operations } from '../../src/page/api/dispatch.ts';
 import { openApi } from '../../src/page/api/openapi.ts';
 import { metricsText } from '../../src/page/metrics.ts';
 import { expectParts } from './generated.ts';

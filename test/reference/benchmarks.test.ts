@@ -1,10 +1,10 @@
-// No benchmark breaks unseen: each one that has a short run is in the list of `npm test -- bench`.
+// Every benchmark with a smoke run must be part of `npm test -- bench`.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { top } from './logged.ts';
 
-/** These make short runs possible, or need a built image with criu. */
+/** Smoke run helpers, and benchmarks that need a built image with CRIU. */
 const others = ['smoke.mjs', 'smokes.mjs', 'migration/run.mjs', 'visits/run.mjs', 'node/run.mjs'];
 
 it('every benchmark with --smoke is in bench/smokes.mjs, and nothing else', async () => {

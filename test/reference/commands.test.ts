@@ -80,7 +80,7 @@ describe(page, async () => {
     expectParts(page, new Map([['many commands', [...shared].sort().join('\n')], ...single.map((each) => [each.path, synopsis(each, shared)] as const)]));
   });
 
-  it('tells the options of farm itself', () => {
+  it('documents the global options', () => {
     const flags = [...readFileSync(join(top, 'src/cli/main.ts'), 'utf8').matchAll(/'(-\w), (--[\w-]+)/g)].flatMap(([, short = '', long = '']) => [short, long]);
     expect(flags.length).toBeGreaterThan(0);
     const [, general = ''] = /^## Finding the farm$([\s\S]*?)^## /m.exec(readFileSync(join(top, page), 'utf8')) ?? [];

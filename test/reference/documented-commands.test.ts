@@ -15,7 +15,7 @@ const pages = [
 ].filter((name) => name.endsWith('.md'));
 
 /** Splits a command line like a shell, up to a comment, a pipe or the next command. */
-function words(line: string): readonly string[] {
+function splitCommandLine(line: string): readonly string[] {
   const found: string[] = [];
   for (const [part, double, single] of line.matchAll(/"((?:[^"\\]|\\.)*)"|'([^']*)'|\$\([^)]*\)|[^\s"'|>;&]+|[|>;&]/g)) {
     if (/^[|>;&]$/.test(part) || part.startsWith('#')) break;
@@ -24,8 +24,8 @@ function words(line: string): readonly string[] {
   return found;
 }
 
-/** Returns a complaint about a command, or undefined if it is valid. */
-function fault(program: Command, [, ...given]: readonly string[]): string | undefined {
+/** Returns an error message, or undefined if the command is valid. */
+function validateCommand(program: Command, [, ...given]: readonly string[]): string | undefined {
   let command = program;
   let rest = [...given];
   if (rest[0] === '-C') rest = rest.slice(2);
@@ -70,7 +70,7 @@ it('every farm command in the documentation is valid', () => {
       // A synopsis, `farm add-node [mac...] [--name NAME]`, is compared with the program by commands.test.ts.
       if (!command.startsWith('farm ') || /\[[a-z-]|<[a-z]|\.\.\./.test(command)) return [];
       count++;
-      const why = fault(program, words(command));
+      const why = validateCommand(program, splitCommandLine(command));
       return why === undefined ? [] : [`${page}:${line}: ${command}: ${why}`];
     }),
   );

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { shapes } from '../../src/farm/config/schema.ts';
+import { schemasByPath } from '../../src/farm/config/schema.ts';
 import { top } from './logged.ts';
 
 /** The heading below which the keys of each map are described, and the row of its table for small maps without a section. */
@@ -56,28 +56,28 @@ const names = (part: string, key: string): boolean => new RegExp(`(^|[^\\w])${ke
 
 describe('docs/reference/farm.yaml.md', () => {
   it('has a place for every map of the schema', () => {
-    expect(Object.keys(shapes).sort()).toEqual(Object.keys(places).sort());
+    expect(Object.keys(schemasByPath).sort()).toEqual(Object.keys(places).sort());
     expect(Object.values(places).filter(([heading]) => !sections.has(heading))).toEqual([]);
   });
 
-  it.each(Object.entries(places))('tells every key of %j there', (path, [heading, row]) => {
+  it.each(Object.entries(places))('documents every key of %j', (path, [heading, row]) => {
     const part = row === undefined ? (sections.get(heading) ?? '') : (rowsOf(heading).get(row) ?? '');
-    expect(Object.keys(shapes[path]?.shape ?? {}).filter((key) => !names(part, key))).toEqual([]);
+    expect(Object.keys(schemasByPath[path]?.shape ?? {}).filter((key) => !names(part, key))).toEqual([]);
   });
 
   it.each(['Top level', 'users and groups', 'users from this server', 'networks.NAME', 'profiles.NAME', 'power', 'openmosix', 'access', 'nodes.NAME'])(
-    'has no key in %s that farm.yaml has not',
+    'has no key in %s that the schema lacks',
     (heading) => {
       const known = Object.entries(places).flatMap(([path, [place, row]]) =>
-        place === heading && row === undefined ? Object.keys(shapes[path]?.shape ?? {}) : [],
+        place === heading && row === undefined ? Object.keys(schemasByPath[path]?.shape ?? {}) : [],
       );
       expect([...rowsOf(heading).keys()].filter((key) => !known.includes(key))).toEqual([]);
       expect(known.length).toBeGreaterThan(0);
     },
   );
 
-  it.each(['', 'users.*', 'networks.*', 'profiles.*', 'profiles.*.shared.*', 'nodes.*'])('tells choices and defaults of %j', (path) => {
-    const shape = shapes[path] ?? z.object({});
+  it.each(['', 'users.*', 'networks.*', 'profiles.*', 'profiles.*.shared.*', 'nodes.*'])('documents choices and defaults of %j', (path) => {
+    const shape = schemasByPath[path] ?? z.object({});
     const { properties = {} } = z.toJSONSchema(shape, { io: 'input', unrepresentable: 'any' });
     const rows = rowsOf(places[path]?.[0] ?? '');
     const untold = Object.entries(properties).flatMap(([key, property]) => {

@@ -1,4 +1,4 @@
-// Keeps JSON.parse out of the source, but for the files below: all others read JSON with src/base/fields.ts, which checks every field.
+// Restricts JSON.parse to the files below. All others must use src/base/fields.ts, which validates every field.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -6,12 +6,12 @@ import { top } from './logged.ts';
 
 /** The files that may call JSON.parse, each with the check that the parsed value meets there. */
 const parsers = {
-  'agent/settings/kept-state.ts': 'parseFile reads it with the readers of base/fields.ts',
+  'agent/settings/persistent-state.ts': 'parseFile reads it with the readers of base/fields.ts',
   'base/fields.ts': 'readJson hands it to a reader',
-  'base/journal-lines.ts': 'the owner of each journal checks the entries that it replays',
-  'farm/machines/action-orders.ts': 'a schema',
+  'base/journal/lines.ts': 'the owner of each journal checks the entries that it replays',
+  'farm/machines/action-commands.ts': 'a schema',
   'farm/machines/action-store.ts': 'a schema',
-  'image/built.ts': 'isManifest',
+  'image/manifest.ts': 'isManifest',
   'image/oci/challenge.ts': 'readToken looks at the type of the one field that it takes',
   'image/oci/credentials.ts': 'an unknown value, of which each field that is taken is looked at',
   'image/oci/documents.ts': 'a schema',
@@ -22,7 +22,7 @@ const parsers = {
   'lab/serve-process.ts': 'isReady compares the one field that it takes',
   'lab/supervisor.ts': 'a schema',
   'page/browser/use-room.ts': 'none: the events are those of the server that the script came from',
-  'power/redfish-answer.ts': 'a schema',
+  'power/redfish-response.ts': 'a schema',
 };
 
 it('JSON is parsed only where the result is checked', () => {

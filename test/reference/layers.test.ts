@@ -1,4 +1,4 @@
-// The folders of src/ stay rooms that one can name: Biome refuses an import that runs up, and no folder grows past what one reads at a glance.
+// Tests the layering of src/: Biome rejects upward imports, and directories stay small.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it, test } from 'vitest';
 import { top } from './logged.ts';
 
-/** More files than this in one folder are two rooms. */
+/** A larger directory should be split. */
 const filesMax = 30;
 
 describe('an import', () => {
@@ -15,11 +15,11 @@ describe('an import', () => {
     ['src/dhcp/answer.ts', '../tftp/packet.ts', 'src/tftp is not a layer below src/dhcp'],
     ['src/farm/config/places.ts', '../server.ts', 'src/farm is not a layer below src/farm/config'],
     ['src/cli/main.ts', '../agent/log.ts', 'Only src/agent may import src/agent'],
-  ])('of %s from %s is refused, with the rooms named', (file, specifier, complaint) => {
-    expect(lint(file, specifier)).toContain(complaint);
+  ])('of %s from %s is rejected, naming both layers', (file, specifier, errorText) => {
+    expect(lint(file, specifier)).toContain(errorText);
   });
 
-  it('from a room below or from its own is fine', () => {
+  it('from the same or a lower layer is allowed', () => {
     for (const specifier of ['../../base/clock.ts', './farm.ts']) {
       expect(lint('src/farm/config/places.ts', specifier)).toMatch(/^Checked 1 file in \S+ No fixes applied\.\s*$/);
     }

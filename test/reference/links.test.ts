@@ -30,7 +30,7 @@ function anchors(page: string): ReadonlySet<string> {
 }
 
 /** Returns true if the link `target`, as written in `page`, leads to a file and, with a `#`, to a heading. */
-function leadsSomewhere(page: string, target: string): boolean {
+function linkResolves(page: string, target: string): boolean {
   const [file = '', anchor] = target.split('#');
   const path = file === '' ? page : join(dirname(page), file);
   if (!existsSync(join(top, path))) return false;
@@ -42,14 +42,14 @@ describe.each(pages)('%s', (page) => {
 
   it('has links that lead to files and headings', () => {
     const targets = [...text.matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = '']) => target).filter((target) => !/^[a-z]+:/.test(target));
-    expect(targets.filter((target) => !leadsSomewhere(page, target))).toEqual([]);
+    expect(targets.filter((target) => !linkResolves(page, target))).toEqual([]);
   });
 
   it('names files of the project that exist', () => {
     const named = [...text.matchAll(/(?<![\w./:$*-]|\]\()(?:[\w.-]+\/)+[\w.-]+\.(?:ts|mjs|md|svg)\b/g)].map(([path]) => path);
     // A path may leave out the folders in front: `nfs/handles.ts` is `src/nfs/handles.ts`. Nothing below dist/ exists before a build.
-    const isThere = (path: string): boolean => path.startsWith('dist/') || files.some((file) => `/${file}`.endsWith(`/${path}`));
-    expect(named.filter((path) => !isThere(path))).toEqual([]);
+    const pathExists = (path: string): boolean => path.startsWith('dist/') || files.some((file) => `/${file}`.endsWith(`/${path}`));
+    expect(named.filter((path) => !pathExists(path))).toEqual([]);
   });
 });
 
@@ -57,7 +57,7 @@ it('CHANGELOG.md begins with the version of package.json', () => {
   expect(/^## (.+)$/m.exec(textOf('CHANGELOG.md'))?.[1]).toBe(manifest.version);
 });
 
-it('docs/architecture.md shows every room of src/', () => {
+it('docs/architecture.md shows every directory of src/', () => {
   const rooms = readdirSync(join(top, 'src'));
   const shown = textOf('docs/architecture.md');
   expect(rooms.filter((room) => !new RegExp(`(?<![\\w/])${room}/`).test(shown))).toEqual([]);
@@ -69,8 +69,8 @@ it('source files name pages of docs/ that exist, and sections with their numbers
   const named = readable.flatMap((source) =>
     [...textOf(source).matchAll(/\b(docs\/[\w/.-]+\.md)(?: (\d+(?:\.\d+)?)\b)?/g)].map(([, path = '', section]) => ({ source, path, section })),
   );
-  const isThere = (path: string, section: string | undefined): boolean =>
+  const pathExists = (path: string, section: string | undefined): boolean =>
     existsSync(join(top, path)) && (section === undefined || new RegExp(`^#+ ${section.replace('.', '\\.')}\\.? `, 'm').test(textOf(path)));
   expect(named.length).toBeGreaterThan(10);
-  expect(named.filter(({ path, section }) => !isThere(path, section))).toEqual([]);
+  expect(named.filter(({ path, section }) => !pathExists(path, section))).toEqual([]);
 });

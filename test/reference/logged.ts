@@ -59,7 +59,7 @@ function isLog(callee: ts.Expression): boolean {
   return ts.isPropertyAccessExpression(callee) && /^log(Bounded|Briefly)?$/.test(callee.name.text) && !/^(Math|console)$/.test(callee.expression.getText());
 }
 
-/** Returns a complaint if the event cannot be read from the syntax, and undefined if the call passes on an event. */
+/** Returns an error message if the event is not statically known, or undefined if the call forwards an event. */
 function readCall(call: ts.CallExpression): Logged | string | undefined {
   const [level, event, fields] = call.arguments;
   if (event === undefined) return `${place(call)}: ${call.getText()}`;

@@ -22,10 +22,10 @@ it('docs/reference/templates.md has every value of a template', () => {
     .split('\n')
     .filter((line) => line.startsWith('| `'));
   // A value has a row of its own, or is named in the row of its list: `uid` in that of `users`.
-  const isTold = (path: string): boolean => {
+  const isDocumented = (path: string): boolean => {
     const [, above = '', key = ''] = /^(.*)\.(.*)$/.exec(path) ?? [];
     return rows.some((row) => row.startsWith(`| \`${path}\` |`) || (row.startsWith(`| \`${above}\` |`) && row.includes(`\`${key}\``)));
   };
-  expect([...paths].filter((path) => !isTold(path))).toEqual([]);
+  expect([...paths].filter((path) => !isDocumented(path))).toEqual([]);
   expect(paths.size).toBeGreaterThan(40);
 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { top } from './logged.ts';
 
-it('has the slowest first, what has not ended, and the sum of each part', async () => {
+it('lists the slowest first, unfinished runs, and totals per part', async () => {
   const { timesTable } = await import(join(top, 'scripts/test-times.mjs'));
   const lines = [
     { part: 'unit', name: 'a', at: 1000 },

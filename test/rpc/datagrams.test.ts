@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { afterEach, describe, expect, test } from 'vitest';
 import type { Log } from '../../src/base/log.ts';
-import { Datagrams } from '../../src/rpc/datagrams.ts';
+import { DatagramServer } from '../../src/rpc/datagrams.ts';
 import { defaultLimits, type RpcLimits } from '../../src/rpc/limits.ts';
 import { nullProcedure, type Procedure, type Program } from '../../src/rpc/program.ts';
 import { ReplyCache } from '../../src/rpc/reply-cache.ts';
@@ -108,19 +108,19 @@ describe('a datagram', () => {
     expect(events.map(({ level, event }) => `${level} ${event}`)).toEqual(Array.from({ length: 4 }, () => 'debug rpc.dropped'));
   });
 
-  test('a datagram from port 0 causes no fault', async () => {
+  test('a datagram from port 0 causes no internal error', async () => {
     const socket = createSocket('udp4').bind(0, '127.0.0.1');
     await once(socket, 'listening');
     closers.push(() => socket.close());
     const dropped: string[] = [];
     const answer = () => ({ kind: 'program-unavailable', xid: 1 }) as const;
-    new Datagrams(socket, defaultLimits, { answer, encode: () => undefined, dropped: (_client, reason) => dropped.push(reason) });
+    new DatagramServer(socket, defaultLimits, { answer, encode: () => undefined, dropped: (_client, reason) => dropped.push(reason) });
     socket.emit('message', call(1, 0), { address: '127.0.0.1', port: 0 });
     expect(dropped).toEqual([expect.stringMatching(/port/i)]);
   });
 });
 
-describe('a call that comes again', () => {
+describe('a retransmitted call', () => {
   test('a call that is repeated over the other transport does not run again', async () => {
     const { port } = await start();
     const udp = await dial(port);

@@ -6,7 +6,7 @@ import type { Log } from '../../src/base/log.ts';
 import { type Mapping, mappingsOf } from '../../src/rpc/portmap/mappings.ts';
 import { portmap } from '../../src/rpc/portmap/program.ts';
 import { startPortmap } from '../../src/rpc/portmap/server.ts';
-import { type AnswerContext, nullProcedure, type Program, type Transport } from '../../src/rpc/program.ts';
+import { type DispatchContext, nullProcedure, type Program, type Transport } from '../../src/rpc/program.ts';
 import { startRpcServer } from '../../src/rpc/server.ts';
 import { readBool, readString, writeString } from '../../src/rpc/xdr.ts';
 import { loopback } from '../support/nfs-farm.ts';
@@ -22,7 +22,7 @@ const nfs: Program = {
 const tcpOnly: Program = { number: 100_021, versions: new Map([[4, [nullProcedure]]]) };
 const mappings = [...mappingsOf([nfs], ['tcp', 'udp'], 2049), ...mappingsOf([tcpOnly], ['tcp'], 4045)];
 
-const answering: AnswerContext = {
+const answering: DispatchContext = {
   programs: new Map([[100_000, portmap({ address: ipv4('10.11.0.1'), mappings, now: () => 1_700_000_000_999 })]]),
   replies: undefined,
   fault: (name, error) => {
@@ -163,7 +163,7 @@ describe('on a port', () => {
     events.length = 0;
   });
 
-  /** The system's rpcbind, as far as anybody registers with it. `taken` is what somebody else has registered. */
+  /** Fakes rpcbind's registration interface. `taken` lists existing registrations. */
   async function systemRpcbind(taken: readonly Mapping[] = []) {
     const known = new Map<string, number>(
       taken.map(({ program, version, transport, port }) => [`${program}/${version}/${transport === 'tcp' ? 6 : 17}`, port]),

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, test } from 'vitest';
 import { silentLog } from '../../src/base/log.ts';
-import { type Call, Unanswered } from '../../src/rpc/message.ts';
+import { type Call, NoReplyError } from '../../src/rpc/message.ts';
 import { Relay, startRelay } from '../../src/rpc/process-relay.ts';
 import { nullProcedure, type Peer, type Procedure, type Program } from '../../src/rpc/program.ts';
 import { ReplyCache } from '../../src/rpc/reply-cache.ts';
@@ -78,7 +78,7 @@ describe('a call that another process answers', () => {
 
   test('a relayed message that is not a call gets no reply', async () => {
     await other();
-    await expect(relayTo().forward(peer, Buffer.from('rubbish'))).rejects.toThrow(Unanswered);
+    await expect(relayTo().forward(peer, Buffer.from('rubbish'))).rejects.toThrow(NoReplyError);
   });
 
   test('a relayed call gets no reply if the other process ends, and the next call reaches its successor', async () => {
@@ -87,8 +87,8 @@ describe('a call that another process answers', () => {
     await relay.forward(peer, call(1, 0));
     const pending = relay.forward(peer, call(2, 4));
     first.close();
-    await expect(pending).rejects.toThrow(Unanswered);
-    await expect(relay.forward(peer, call(3, 0))).rejects.toThrow(Unanswered);
+    await expect(pending).rejects.toThrow(NoReplyError);
+    await expect(relay.forward(peer, call(3, 0))).rejects.toThrow(NoReplyError);
     await other();
     expect(await relay.forward(peer, call(4, 0))).toMatchObject({ kind: 'relayed', xid: 4 });
   });
@@ -96,7 +96,7 @@ describe('a call that another process answers', () => {
   test('a relayed call that is too long gets no reply and ends neither process', async () => {
     await other();
     const relay = relayTo();
-    await expect(relay.forward(peer, call(1, 3))).rejects.toThrow(Unanswered);
+    await expect(relay.forward(peer, call(1, 3))).rejects.toThrow(NoReplyError);
     expect(await relay.forward(peer, call(2, 0))).toMatchObject({ kind: 'relayed', xid: 2 });
   });
 

@@ -4,7 +4,7 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { WireError } from '../../src/base/errors.ts';
 import { type Body, type Credential, decodeCall } from '../../src/rpc/message.ts';
-import { type AnswerContext, answer, nullProcedure, type Procedure, type Program } from '../../src/rpc/program.ts';
+import { type DispatchContext, dispatchCall, nullProcedure, type Procedure, type Program } from '../../src/rpc/program.ts';
 import { type CallOptions, decodeReply, directExchange, encodeCall, rootUser } from '../support/rpc-client.ts';
 
 const client = ipv4('10.0.0.1');
@@ -34,7 +34,7 @@ const program: Program = {
     [4, [nullProcedure]],
   ]),
 };
-const answering: AnswerContext = {
+const answering: DispatchContext = {
   programs: new Map([[program.number, program]]),
   replies: undefined,
   fault: (name, error) => faults.push(`${name}: ${error instanceof Error ? error.message : error}`),
@@ -74,7 +74,7 @@ describe('the ways an RPC call is answered (RFC 5531 9)', () => {
     ['a reply', '01020304 00000001'],
     ['a call that ends before its program', '01020304 00000000 00000002'],
   ])('a message cannot be answered if it is %s', (_, hex) => {
-    expect(() => answer(answering, { client, port: 700, transport: 'tcp' }, Buffer.from(hex.replaceAll(' ', ''), 'hex'))).toThrow(WireError);
+    expect(() => dispatchCall(answering, { client, port: 700, transport: 'tcp' }, Buffer.from(hex.replaceAll(' ', ''), 'hex'))).toThrow(WireError);
   });
 });
 

@@ -27,7 +27,7 @@ function setup(most?: number) {
   return { time, cache, perform, count: () => performed };
 }
 
-describe('the memory of answers', () => {
+describe('the reply cache', () => {
   test('a repeated call of a client runs once', () => {
     const { cache, perform, count } = setup();
     const first = cache.once(one, message(5), perform());
@@ -76,7 +76,7 @@ describe('the memory of answers', () => {
     expect(count()).toBe(1);
   });
 
-  test('a fault is not remembered', async () => {
+  test('an internal error is not cached', async () => {
     const { cache, perform, count } = setup();
     void cache.once(one, message(5), perform({ kind: 'system-error', xid: 5 }));
     await cache.once(one, message(5), perform(Promise.resolve({ kind: 'garbage-arguments', xid: 5 })));
@@ -96,7 +96,7 @@ describe('the memory of answers', () => {
     expect(count()).toBe(2);
   });
 
-  test('a client with many calls loses only its own oldest answers', () => {
+  test('a busy client evicts only its own oldest replies', () => {
     const { cache, perform, count } = setup();
     void cache.once(other, message(1), perform());
     for (let xid = 1; xid <= 513; xid += 1) void cache.once(one, message(xid), perform());
@@ -108,7 +108,7 @@ describe('the memory of answers', () => {
     expect(count()).toBe(515);
   });
 
-  test('if there are too many answers in all, the client with the oldest last call loses its oldest answer', () => {
+  test('at the global limit, the least recently active client loses its oldest reply', () => {
     const { cache, perform, count } = setup(100);
     for (let address = 1; address <= 50; address += 1) {
       for (const xid of [1, 2]) void cache.once(ipv4FromNumber(address), message(xid), perform());

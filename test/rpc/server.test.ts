@@ -67,7 +67,7 @@ describe('one connection', () => {
     close();
   });
 
-  test('the server reads no more calls than may be under way', async () => {
+  test('the server stops reading at the in-flight limit', async () => {
     const { port } = await start({ inFlight: 3 });
     const { exchange, close } = await tcpExchange(port);
     const replies = Array.from({ length: 8 }, (_, index) => exchange(call(index, 1)));

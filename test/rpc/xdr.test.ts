@@ -42,7 +42,7 @@ describe('the bytes of RFC 4506', () => {
   });
 });
 
-describe('what is not XDR is a WireError', () => {
+describe('invalid XDR is a WireError', () => {
   test.each([
     ['a boolean of 2', '00000002', (r: ByteReader) => readBool(r), 'xdr.bool'],
     ['an enum without a word', '00000003', (r: ByteReader) => readEnum(r, ['a', 'b', 'c']), 'xdr.enum'],
@@ -57,7 +57,7 @@ describe('what is not XDR is a WireError', () => {
   });
 });
 
-describe('reading gives back what was written', () => {
+describe('round trips', () => {
   test('strings and opaque data of any length are read again with their padding', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 70 }), fc.boolean(), (bytes, optional) => {

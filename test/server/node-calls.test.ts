@@ -17,14 +17,14 @@ import type { DhcpExchange } from '../../src/dhcp/exchange.ts';
 import type { Node } from '../../src/farm/config/farm.ts';
 import { initFarm } from '../../src/farm/edit/init-farm.ts';
 import { BootActions } from '../../src/farm/machines/action-store.ts';
-import { Sightings } from '../../src/farm/machines/sightings.ts';
+import { BootTracker } from '../../src/farm/machines/boot-tracker.ts';
 import { bootPlan } from '../../src/farm/planning.ts';
 import { LiveFarm } from '../../src/farm/published/live.ts';
 import { nodesKey } from '../../src/farm/published/values.ts';
 import { imagesSource } from '../../src/image/recipe.ts';
 import { bootFiles } from '../../src/server/boot-files.ts';
 import { confirmBootKey } from '../../src/server/boot-key.ts';
-import { handOut } from '../../src/server/handed-out.ts';
+import { createBootDelivery } from '../../src/server/boot-delivery.ts';
 import { farmRoutes, type RouteParts } from '../../src/server/routes.ts';
 
 const mac = '52:54:00:00:00:01';
@@ -34,24 +34,24 @@ let image: string;
 let top: string;
 let live: LiveFarm;
 let node: Node;
-let sightings: Sightings;
+let bootTracker: BootTracker;
 let actions: BootActions;
 let routes: HttpRoutes;
 
 function start(): void {
   const clock = { now: () => now };
   const images = { current: () => image };
-  sightings = new Sightings(live, clock, silentLog, images.current);
+  bootTracker = new BootTracker(live, clock, silentLog, images.current);
   actions = new BootActions(live, silentLog);
   const plan = (of: Node, action?: BootAction) => bootPlan(live.published.farm, of, { images, kernelArgs: [], ordered: () => action });
-  const parts = { live, actions, sightings, clock };
+  const parts = { live, actions, bootTracker, clock };
   const files = bootFiles(live, plan, scriptTemplate());
-  routes = farmRoutes({ ...parts, page: { has: () => false }, handOut: handOut({ ...parts, files }) } as unknown as RouteParts);
+  routes = farmRoutes({ ...parts, page: { has: () => false }, handOut: createBootDelivery({ ...parts, files }) } as unknown as RouteParts);
 }
 
-const stop = () => Promise.all([sightings.close(), actions.close()]);
+const stop = () => Promise.all([bootTracker.close(), actions.close()]);
 const restart = () => stop().then(start);
-const stage = () => sightings.status().nodes[0]?.stage;
+const stage = () => bootTracker.status().nodes[0]?.stage;
 
 function call(target: string, body?: Buffer, headers = {}) {
   const { pathname: path, searchParams: query } = new URL(target, 'http://farm');
@@ -82,7 +82,7 @@ function signedStage(name: string, uptime: string): string {
 }
 
 function dhcp(port: number, vendorClass = 'farm-initramfs', relay?: string): boolean {
-  return sightings.admitDhcp({ mac, relay, client: { vendorClass, loader: 'none', bootp: false } } as DhcpExchange, port);
+  return bootTracker.admitDhcp({ mac, relay, client: { vendorClass, loader: 'none', bootp: false } } as DhcpExchange, port);
 }
 
 async function getsReinstall(): Promise<boolean> {
@@ -131,7 +131,7 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
 
   it('an unsigned report gets no orders', async () => {
     await sendSigned(report('up'));
-    const outcome = sightings.orders.give(1, ['block'], 1);
+    const outcome = bootTracker.orders.submit(1, ['block'], 1);
     expect(await call('/agent/report', report('up'))).toEqual({ kind: 'text', text: expect.stringMatching(/^ignored[^\n]*\n$/) });
     await outcome;
   });
@@ -145,7 +145,7 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
   });
 
   it('a signed stage counts once, and silence opens nothing', async () => {
-    sightings.registeredKey(node, bootKey);
+    bootTracker.registeredKey(node, bootKey);
     expect(await getsReinstall()).toBe(true);
     await call(signedStage('failed', '9.50'));
     await call(signedStage('up', '10.00'));
@@ -159,7 +159,7 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
   });
 
   it('a node can go back to an image that does not sign', async () => {
-    sightings.registeredKey(node, bootKey);
+    bootTracker.registeredKey(node, bootKey);
     await call(signedStage('up', '10.00'));
     image = 'old/0123456789ab';
     now += 21_000;

@@ -1,25 +1,23 @@
-// Simulates many nodes that balance their load, on a virtual clock, from one seed.
-// The rules are the real ones (decide, admit, the handshake). Processors share their time equally, news is as old as gossip makes it by the formulas of
-// ages.ts, and moves take their time.
+// Seeded load balancing simulation on a virtual clock, with the real rules (decide, admit, handshake). CPUs are shared equally, gossip ages follow ages.ts, and migrations take time.
 
-import { decide } from '../../src/cluster/balancing/balance.ts';
-import { load, plus } from '../../src/cluster/balancing/cost.ts';
-import { advance, type MoveEvent, type MoveMessage, type Moves, noMoves } from '../../src/cluster/balancing/handshake.ts';
+import { decideMigration } from '../../src/cluster/balancing/balance.ts';
+import { load, addDemand } from '../../src/cluster/balancing/cost.ts';
+import { advanceHandshake, type MoveEvent, type MoveMessage, type HandshakeState, initialHandshakeState } from '../../src/cluster/balancing/handshake.ts';
 import type { Job } from '../../src/cluster/balancing/job.ts';
-import { admit, expected } from '../../src/cluster/balancing/job-admission.ts';
-import { moveTime, ratesFirst } from '../../src/cluster/balancing/move-time.ts';
+import { admit, projectedMachine } from '../../src/cluster/balancing/job-admission.ts';
+import { estimateMigrationTime, initialRates } from '../../src/cluster/balancing/migration-time.ts';
 import type { NodeView } from '../../src/cluster/balancing/node-view.ts';
-import { places } from '../../src/cluster/balancing/placement.ts';
-import type { Own, UnderWay } from '../../src/cluster/balancing/situation.ts';
+import { rankStartNodes } from '../../src/cluster/balancing/placement.ts';
+import type { LocalNode, PendingMigrations } from '../../src/cluster/balancing/situation.ts';
 import { noFlags } from '../../src/cluster/entry.ts';
-import { noLoad, type SmoothedLoad, smooth, standardSpeed } from '../../src/cluster/load.ts';
+import { noLoad, type SmoothedLoad, smoothLoad, standardSpeed } from '../../src/cluster/load.ts';
 import { stepsToReach, windowAge } from './ages.ts';
 
 export interface Arrival {
   /** Ms. */
   readonly at: number;
   readonly home: number;
-  /** Ms on the standard processor. */
+  /** Milliseconds on the standard CPU. */
   readonly work: number;
   readonly memory: number;
 }
@@ -28,10 +26,10 @@ export interface BalanceOptions {
   readonly nodes: number;
   readonly seed: number;
   readonly arrivals: readonly Arrival[];
-  /** `none`: jobs stay where they arrive. `migrate`: they begin there and move. `place`: mosrun -b, and they move. */
+  /** `none`: jobs stay where they arrive. `migrate`: they may migrate. `place`: mosrun -b plus migration. */
   readonly policy: 'none' | 'migrate' | 'place';
   readonly speedOf?: (node: number) => number;
-  /** Part of the handshake's messages that are lost; as many are doubled. */
+  /** Fraction of handshake messages lost; as many are duplicated. */
   readonly loss?: number;
 }
 
@@ -52,11 +50,11 @@ const second = 1000;
 const ticksPerSecond = second / tick;
 /** 16 entries a datagram, two datagrams a round: docs/jobs/cluster.md. */
 const window = 16;
-/** The freshest entries, of which the rules see no more here: they make the difference, and 2,000 nodes are many. */
+/** The rules see only this many of the freshest entries, which dominate decisions, to keep 2,000 nodes feasible. */
 const seenMax = 32;
 const historyMax = 64;
 const memoryTotal = 2 ** 33;
-const rates = { ...ratesFirst, bandwidth: 100e6 };
+const rates = { ...initialRates, bandwidth: 100e6 };
 const dirtyRate = 10e6;
 const pingPongWithin = 300 * second;
 
@@ -72,9 +70,9 @@ interface SimulatedNode {
   readonly id: number;
   readonly speed: number;
   readonly jobs: Map<string, RunningJob>;
-  moves: Moves;
+  moves: HandshakeState;
   smoothed: SmoothedLoad;
-  /** Numbers that the node has told in each of the last seconds, newest last. */
+  /** Values the node advertised in recent seconds, newest last. */
   readonly told: { readonly load: number; readonly usable: number }[];
 }
 
@@ -97,7 +95,7 @@ export function seeded(seed: number): () => number {
   };
 }
 
-/** Age in seconds of the entries that one of `nodes` holds, freshest first. Inverts the formulas: so many are not older than that. */
+/** Returns the ages in seconds of a node's entries, freshest first, by inverting the formulas. */
 export function agesOfFreshest(nodes: number, count: number): readonly number[] {
   const held = Math.min(window, nodes - 1);
   return Array.from({ length: count }, (_, i) => {
@@ -115,7 +113,7 @@ export function simulate(options: BalanceOptions): Outcome {
   const random = seeded(options.seed);
   const ages = agesOfFreshest(count, Math.min(count - 1, seenMax));
   const nodes = Array.from({ length: count }, (_, i): SimulatedNode => {
-    return { id: i + 1, speed: speedOf(i + 1), jobs: new Map(), moves: noMoves(i + 1, 1), smoothed: noLoad, told: [{ load: 0, usable: memoryTotal }] };
+    return { id: i + 1, speed: speedOf(i + 1), jobs: new Map(), moves: initialHandshakeState(i + 1, 1), smoothed: noLoad, told: [{ load: 0, usable: memoryTotal }] };
   });
   const node = (id: number) => {
     const found = nodes[id - 1];
@@ -128,13 +126,13 @@ export function simulate(options: BalanceOptions): Outcome {
   const moved = new Set<number>();
   let [now, done, next, migrations, pingPongs, refusals, makespan] = [0, 0, 0, 0, 0, 0, 0];
 
-  const own = ({ id, speed, jobs, moves }: SimulatedNode): Own => {
+  const own = ({ id, speed, jobs, moves }: SimulatedNode): LocalNode => {
     let used = 0;
     for (const { job } of jobs.values()) used += job.memory;
     for (const one of moves.incoming.values()) if (one.state === 'stored') used += one.offered.job.memory;
     return { id, speed, flags: noFlags, cpus: 1, background: 0, memory: { total: memoryTotal, usable: memoryTotal - used }, memoryPressure: 0, rates };
   };
-  const underWay = ({ moves }: SimulatedNode): UnderWay => ({
+  const underWay = ({ moves }: SimulatedNode): PendingMigrations => ({
     leaving: [...moves.outgoing].map(([to, { offered }]) => ({ to, job: offered.job.id })),
     arriving: [...moves.incoming].flatMap(([from, { state, offered }]) => (state === 'running' || state === 'over' ? [] : [{ from, ...offered.job }])),
     refused: moves.refused,
@@ -157,7 +155,7 @@ export function simulate(options: BalanceOptions): Outcome {
   };
 
   const happen = (at: SimulatedNode, event: MoveEvent): void => {
-    const { moves, effects } = advance(at.moves, event, now);
+    const { moves, effects } = advanceHandshake(at.moves, event, now);
     at.moves = moves;
     for (const effect of effects) {
       if (effect.kind === 'send') deliver(at, node(effect.to), effect.message);
@@ -179,7 +177,7 @@ export function simulate(options: BalanceOptions): Outcome {
       happen(from, { kind: 'failed', to: to.id });
       return;
     }
-    const { total, frozen } = moveTime(running.job, rates);
+    const { total, frozen } = estimateMigrationTime(running.job, rates);
     transfers.add({ from, to, running, freezeAt: now + total - frozen, doneAt: now + total });
     happen(to, { kind: 'begun', from: from.id });
   };
@@ -227,8 +225,8 @@ export function simulate(options: BalanceOptions): Outcome {
     at.jobs.set(id, { index, job, left: work, frozen: false, been: new Map() });
   };
   const placeFor = (home: SimulatedNode, job: Job): SimulatedNode => {
-    const source = plus(expected(own(home), jobsOf(home), underWay(home)), job);
-    for (const id of places(own(home), jobsOf(home), job, views(home), underWay(home), now)) {
+    const source = addDemand(projectedMachine(own(home), jobsOf(home), underWay(home)), job);
+    for (const id of rankStartNodes(own(home), jobsOf(home), job, views(home), underWay(home), now)) {
       const to = node(id);
       if (to === home || admit(own(to), jobsOf(to), underWay(to), home.id, { job, source, reason: 'cost', nodes: count }) === undefined) return to;
     }
@@ -257,17 +255,17 @@ export function simulate(options: BalanceOptions): Outcome {
   const round = (at: SimulatedNode): void => {
     const self = own(at);
     const wanted = [...at.jobs.values()].filter(({ frozen }) => !frozen).length;
-    at.smoothed = smooth(at.smoothed, load({ ...self, wanted }));
+    at.smoothed = smoothLoad(at.smoothed, load({ ...self, wanted }));
     at.told.push({ load: at.smoothed.upper, usable: self.memory.usable });
     if (at.told.length > historyMax) at.told.shift();
     if (policy === 'none') return;
     happen(at, { kind: 'tick' });
     if (at.jobs.size === 0) return;
-    const decision = decide(self, jobsOf(at), views(at), underWay(at), now);
+    const decision = decideMigration(self, jobsOf(at), views(at), underWay(at), now);
     if (decision.kind !== 'move') return;
     const job = at.jobs.get(decision.job)?.job;
     if (job === undefined) throw new Error(`${decision.job} is not here`);
-    const source = expected(self, jobsOf(at), underWay(at));
+    const source = projectedMachine(self, jobsOf(at), underWay(at));
     happen(at, { kind: 'offer', to: decision.to, offered: { job, source, reason: decision.reason, nodes: count } });
   };
 
@@ -285,10 +283,7 @@ export function simulate(options: BalanceOptions): Outcome {
   return { responses, makespan, migrations, moved: [...moved], pingPongs, refusals };
 }
 
-/**
- * Simulates a scheduler that knows everything and moves jobs for free: the fastest processors work as long as there are jobs for them, and all jobs get equal
- * parts.
- */
+/** Simulates an omniscient scheduler with free migration: the fastest CPUs are used first, and jobs get equal shares. */
 export function ideal(
   nodes: number,
   arrivals: readonly Arrival[],
@@ -316,7 +311,7 @@ export function ideal(
   return { responses, makespan: now };
 }
 
-/** Takes `work` off each, and those that are done out. */
+/** Subtracts `work` from each job and removes finished ones. */
 function served(active: Map<number, number>, work: number): readonly number[] {
   const ended: number[] = [];
   for (const [index, left] of active) {
@@ -327,7 +322,7 @@ function served(active: Map<number, number>, work: number): readonly number[] {
   return ended;
 }
 
-/** Jobs that come at random, to random nodes, so that `part` of all processors' time is wanted. Work is exponential. */
+/** Generates random arrivals at CPU utilisation `part`, with exponentially distributed work. */
 export function randomArrivals(nodes: number, part: number, millis: number, meanWork: number, seed: number): readonly Arrival[] {
   const random = seeded(seed);
   const exponential = (average: number) => -average * Math.log(1 - random());

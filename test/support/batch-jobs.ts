@@ -1,15 +1,13 @@
 // Jobs for the tests of the batch queue.
 import { readFileSync } from 'node:fs';
 
-/**
- * A script for sbatch whose program says once that it begins, counts until the file `enough` is there, and ends with status 7.
- */
+/** An sbatch script that announces its start once, counts until the file `enough` exists, and exits with 7. */
 export const countingJob: string = /* sh */ `#!/bin/sh
 # shellcheck disable=SC2016 # the text of another program
 exec resumable sh -c 'first=$(hostname); echo "begun on $first"; n=0; until [ -e enough ]; do n=$((n + 1)); echo "$n"; sleep 1; done; echo "from $first to $(hostname)"; id -un; grep CapPrm /proc/self/status; exit 7'
 `;
 
-/** The last lines of that job, if it has run as ann, and with none of the rights that criu has. */
+/** The job's last lines if it ran as ann without CRIU's capabilities. */
 export const asUser: readonly string[] = ['ann', 'CapPrm:\t0000000000000000'];
 
 /** Returns the lines of that job's output that are neither numbers nor Slurm's, and true if no number is missing or there twice. */

@@ -1,4 +1,4 @@
-// Opens a farm's page in the machine's Chromium, through `farm page open`, and does there what a hand would do.
+// Drives the web UI in Chromium, through `farm page open`.
 import { execFileSync, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { type BrowserContextOptions, chromium, type Locator, type Page } from 'playwright-core';
@@ -8,15 +8,15 @@ export interface PageBrowser {
   /** The link that logs in, and the address of the page without its token. */
   readonly link: string;
   readonly origin: string;
-  /** Exceptions of the page's script, and everything that its content policy has refused. */
+  /** Script exceptions and content security policy violations. */
   readonly faults: readonly string[];
-  /** Opens a window with cookies of its own, which says yes to every question. */
+  /** Opens a window with its own cookies that accepts every dialog. */
   open(address: string, options?: BrowserContextOptions): Promise<Page>;
   close(): Promise<void>;
 }
 
-/** Milliseconds for anything that a test waits for on the page, on a busy machine. */
-const patience = 90_000;
+/** Allows for a busy machine. */
+const pageTimeoutMs = 90_000;
 
 export async function openBrowser(directory: string): Promise<PageBrowser> {
   const offer = spawn(process.execPath, [command, '-C', directory, 'page', 'open', '--port', '0'], { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -32,7 +32,7 @@ export async function openBrowser(directory: string): Promise<PageBrowser> {
     ...{ link, origin: new URL(link).origin, faults },
     async open(address, options) {
       const page = await browser.newPage({ viewport: { width: 1280, height: 720 }, ...options });
-      page.setDefaultTimeout(patience);
+      page.setDefaultTimeout(pageTimeoutMs);
       page.on('pageerror', (error) => faults.push(error.message));
       page.on('console', (message) => /Content Security Policy|Trusted/.test(message.text()) && faults.push(message.text()));
       page.on('dialog', (dialog) => void (dialog.type() === 'confirm' ? dialog.accept() : faults.push(`a dialog: ${dialog.message()}`)));
@@ -46,12 +46,12 @@ export async function openBrowser(directory: string): Promise<PageBrowser> {
   };
 }
 
-/** The machine on the plan; with `says`, once its description for screen readers has these words. */
+/** Locates a machine's tile, whose accessible description must contain `says`. */
 export function tile(page: Page, name: string, says = name): Locator {
   return page.locator(`[data-machine="${name}"][aria-label*="${says}"]`);
 }
 
-/** Presses the mouse on `from`, once that stands still, and releases it over `to`. */
+/** Drags `from`, once it is stable, to `to`. */
 export async function dragTo(from: Locator, to: Locator | { readonly x: number; readonly y: number }): Promise<void> {
   const { mouse } = from.page();
   await from.hover();
@@ -62,8 +62,8 @@ export async function dragTo(from: Locator, to: Locator | { readonly x: number; 
   await mouse.up();
 }
 
-/** Waits for the outcome of the last order, and throws if that has not these words. */
-export async function notice(page: Page, text: string): Promise<void> {
+/** Waits for the result of the last command, and throws unless it contains `text`. */
+export async function expectNotice(page: Page, text: string): Promise<void> {
   const said = (await page.locator('.notice:not(.doing)').textContent()) ?? '';
   if (!said.includes(text)) throw new Error(`the page says "${said}", and not "${text}"`);
 }

@@ -5,12 +5,12 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, readlink
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { BuiltImage } from '../../src/image/built.ts';
+import type { BuiltImage } from '../../src/image/manifest.ts';
 import { buildImage } from '../../src/image/making/build.ts';
 import type { OnProgress } from '../../src/image/progress.ts';
 import { top } from './farm-under-test.ts';
 
-/** `moments` are the words of mmdebstrap at which builds are interrupted. */
+/** `moments` are the mmdebstrap messages at which builds are interrupted. */
 export function buildTrials(recipe: string, moments: readonly string[]): void {
   let directory: string;
   let imagesDirectory: string;
@@ -26,7 +26,7 @@ export function buildTrials(recipe: string, moments: readonly string[]): void {
   });
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-  test('is current after a build that has told its steps in order', () => {
+  test('is current after a build that reported its steps in order', () => {
     expect(readlinkSync(join(imagesDirectory, recipe, 'current'))).toBe(image.version);
     expect(JSON.parse(readFileSync(join(image.directory, 'manifest.json'), 'utf8'))).toEqual(image.manifest);
     expect(progress).toEqual([...progress].sort());
@@ -59,7 +59,7 @@ export function buildTrials(recipe: string, moments: readonly string[]): void {
     }
   });
 
-  test('survives a build that is killed; the next one clears up and comes to the same bytes', async () => {
+  test('survives a killed build; the next one cleans up and produces the same bytes', async () => {
     const killed = await startKilledBuild(directory, imagesDirectory, recipe);
     expect(readlinkSync(join(imagesDirectory, recipe, 'current'))).toBe(image.version);
     expect(existsSync(killed)).toBe(true);

@@ -1,9 +1,9 @@
-// Simulates a cluster on a virtual clock: real rules, and a network that loses, delays and cuts, all from one seed.
-import { compose } from '../../src/cluster/compose.ts';
-import { type Facts, noFlags } from '../../src/cluster/entry.ts';
-import { type Gossip, gossipBytes, gossipBytesMax } from '../../src/cluster/gossip.ts';
-import { type MemberChange, type MemberTable, newTable, type Outgoing } from '../../src/cluster/members.ts';
-import { someLive, step } from '../../src/cluster/rounds.ts';
+// Seeded cluster simulation on a virtual clock: real rules, with packet loss, delay and partitions.
+import { composeGossip } from '../../src/cluster/compose.ts';
+import { type NodeFacts, noFlags } from '../../src/cluster/entry.ts';
+import { type Gossip, gossipBytes, maxGossipBytes } from '../../src/cluster/gossip.ts';
+import { type MemberChange, type MemberTable, newMemberTable, type Outgoing } from '../../src/cluster/members.ts';
+import { sampleLive, step } from '../../src/cluster/rounds.ts';
 
 export interface SimulationOptions {
   readonly nodes: number;
@@ -30,10 +30,10 @@ export interface Event extends MemberChange {
 }
 
 const interval = 1000;
-/** Ms from one node to another: a switched LAN with something to do. */
+/** Latency in ms of a loaded switched LAN. */
 const delayMax = 3;
 
-const facts: Facts = {
+const facts: NodeFacts = {
   ...{ flags: noFlags, guests: 0, version: '0.1.0', speed: 10_000, cpus: 4 },
   measures: {
     ...{ load: 100, utilization: 0.25, pressure: { cpu: 0, memory: 0, io: 0 } },
@@ -73,7 +73,7 @@ export class Simulation {
   }
 
   private newTable(id: number, incarnation: number): MemberTable {
-    return newTable('farm', id, this.ids, incarnation, facts, interval, this.now);
+    return newMemberTable('farm', id, this.ids, incarnation, facts, interval, this.now);
   }
 
   private introduce({ table }: SimulatedNode): void {
@@ -108,12 +108,12 @@ export class Simulation {
 
   private take(node: SimulatedNode, { send, changes }: { readonly send: readonly Outgoing[]; readonly changes: readonly MemberChange[] }): void {
     for (const change of changes) this.events.push({ ...change, at: this.now, by: node.id });
-    for (const outgoing of send) this.send(node, compose(node.table, outgoing, this.now));
+    for (const outgoing of send) this.send(node, composeGossip(node.table, outgoing, this.now));
   }
 
   private send(node: SimulatedNode, gossip: Gossip): void {
     const size = gossipBytes(gossip);
-    if (size > gossipBytesMax) throw new Error(`a datagram of ${size} bytes`);
+    if (size > maxGossipBytes) throw new Error(`a datagram of ${size} bytes`);
     node.bytes += size;
     node.datagrams += 1;
     const to = this.nodes[gossip.recipient - 1];
@@ -137,7 +137,7 @@ export class Simulation {
 
   leave(id: number): void {
     const node = this.node(id);
-    for (const recipient of someLive(node.table, 8, this.random)) this.send(node, compose(node.table, { kind: 'leave', recipient }, this.now));
+    for (const recipient of sampleLive(node.table, 8, this.random)) this.send(node, composeGossip(node.table, { kind: 'leave', recipient }, this.now));
     node.up = false;
   }
 
@@ -150,12 +150,12 @@ export class Simulation {
     this.tick(node, node.table);
   }
 
-  /** Nodes up to `last` no longer hear the others; 0 heals. */
+  /** Partitions nodes up to `last` from the others; 0 heals. */
   partition(last: number): void {
     for (const node of this.nodes) node.side = node.id <= last ? 1 : 0;
   }
 
-  /** Ages in rounds of all that the nodes `of` know of live nodes other than themselves. */
+  /** Returns the ages, in rounds, of the entries that nodes `of` hold about other live nodes. */
   ages(of: readonly number[]): number[] {
     const found: number[] = [];
     for (const id of of) {
@@ -166,7 +166,7 @@ export class Simulation {
     return found;
   }
 
-  /** Bytes of datagrams, without IP and UDP headers, that a node has sent on average in each of `ms`. Counts anew from now on. */
+  /** Returns a node's mean send rate over `ms`, without IP and UDP headers, and resets the counters. */
   bytesPerSecond(ms: number): { readonly bytes: number; readonly datagrams: number } {
     const up = this.nodes.filter((node) => node.up);
     const total = (field: 'bytes' | 'datagrams') => (up.reduce((sum, node) => sum + node[field], 0) / up.length / ms) * 1000;

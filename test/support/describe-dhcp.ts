@@ -18,7 +18,7 @@ export function describePacket(packet: DhcpPacket): string {
   return lines.join('\n');
 }
 
-/** The value by its shape; hex, with the reason, if it is not of it. */
+/** Formats a value by its type, or as hex with the reason if malformed. */
 function optionText(code: number, value: Buffer): string {
   try {
     return shapedText(code, new Map([[code, value]]));

@@ -10,7 +10,7 @@ import { type CapturedDatagram, readPcap } from './pcap.ts';
 
 export type GoldenDatagram = CapturedDatagram;
 
-/** Below the checkout, where tests and the fuzzer are started: a bundled fuzzer lies elsewhere than its source. */
+/** Relative to the working directory, because a bundled fuzzer is not next to its source. */
 export const goldenFolder = `${resolve('test/golden/dhcp')}/`;
 export const goldenNames: readonly string[] = readdirSync(goldenFolder).filter((name) => /\.(pcap|hex)$/.test(name));
 
@@ -32,7 +32,7 @@ function readHex(text: string): readonly GoldenDatagram[] {
   });
 }
 
-/** The bytes of all of them. */
+/** Returns the payloads of all golden datagrams. */
 export function goldenPayloads(): readonly Buffer[] {
   return goldenNames.flatMap((name) => readGolden(name).map(({ payload }) => payload));
 }

@@ -1,13 +1,12 @@
-// Tests a store on a disk that fails or loses its power: all that was acknowledged must be there.
-// A few moments of one course of events are tried. FARM_FAULTS=3 tries every call and every moment of three courses.
+// Tests that a store keeps acknowledged data through disk errors and power failures. By default a few points of one workload are tried; FARM_FAULTS=3 tries every point of three.
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { seeded } from './balance-simulation.ts';
 import { type Call, type Fault, RecordedDisk } from './recorded-disk.ts';
 
-/** The use of a store. It imports the store when it runs, so that the store gets the recorded disk. */
-export interface Course {
+/** Imports the store at run time, so that it uses the recorded disk. */
+export interface Workload {
   /** Makes changes, repeats those that are refused, and reports each one that is acknowledged. Returns the function that closes the store. */
   readonly run: (directory: string, acknowledge: () => void) => Promise<() => Promise<void>>;
   /** Opens a copy of the store, and throws unless it has the first changes. */
@@ -24,12 +23,12 @@ const faults: readonly (readonly [Call, Fault['code']])[] = [
 ];
 
 /** Returns the numbers below `end` in the long form, else a few of them. */
-function moments(end: number, few: number, random: () => number): readonly number[] {
+function samplePoints(end: number, few: number, random: () => number): readonly number[] {
   return courses !== undefined || end <= few ? [...new Array(end).keys()] : Array.from({ length: few }, () => Math.floor(random() * end));
 }
 
 /** Runs `act`, and once more if it fails: the disk fails only once. */
-export async function repeated<Result>(act: () => Result | Promise<Result>): Promise<Result> {
+export async function retryOnce<Result>(act: () => Result | Promise<Result>): Promise<Result> {
   try {
     return await act();
   } catch {
@@ -37,8 +36,8 @@ export async function repeated<Result>(act: () => Result | Promise<Result>): Pro
   }
 }
 
-export function describeFaults(store: string, courseOf: (random: () => number) => Course): void {
-  describe.each(seeds)(`${store}, course %i`, { timeout: 600_000 }, (seed) => {
+export function describeFaults(store: string, courseOf: (random: () => number) => Workload): void {
+  describe.each(seeds)(`${store}, workload %i`, { timeout: 600_000 }, (seed) => {
     const random = seeded(seed);
     const course = courseOf(random);
     const tried = { cuts: 0, faults: 0 };
@@ -52,7 +51,7 @@ export function describeFaults(store: string, courseOf: (random: () => number) =
       return join(scratch, name);
     };
 
-    /** Runs the course, and returns the number of the disk's steps at each acknowledgement. */
+    /** Runs the workload and returns the disk step count at each acknowledgement. */
     const record = async (fault?: Fault): Promise<readonly number[]> => {
       const ends: number[] = [];
       const directory = emptied('server');
@@ -71,7 +70,7 @@ export function describeFaults(store: string, courseOf: (random: () => number) =
     };
 
     beforeAll(async () => {
-      scratch = mkdtempSync('/dev/shm/farm-faults-'); // in memory, because the disk is imagined here
+      scratch = mkdtempSync('/dev/shm/farm-faults-'); // tmpfs suffices, since the disk is simulated
       vi.resetModules();
       disk = new RecordedDisk(join(scratch, 'server'));
       await record();
@@ -86,14 +85,14 @@ export function describeFaults(store: string, courseOf: (random: () => number) =
 
     test('a power failure loses nothing that was acknowledged', async () => {
       const ends = await record();
-      for (const steps of moments(disk.steps.length + 1, 12, random)) {
+      for (const steps of samplePoints(disk.steps.length + 1, 12, random)) {
         await expect(checkAfter(steps, ends), `after ${steps} steps`).resolves.toBeUndefined();
         tried.cuts += 1;
       }
     });
 
-    test.each(faults)('after a failed %s (%s) the store goes on, and a later power failure loses nothing', async (call, code) => {
-      for (const after of moments(calls[call], 1, random)) {
+    test.each(faults)('after a failed %s (%s) the store keeps working, and a later power failure loses nothing', async (call, code) => {
+      for (const after of samplePoints(calls[call], 1, random)) {
         const checked = record({ call, code, after }).then((ends) => checkAfter(ends.at(-1) ?? 0, ends));
         await checked.catch((cause: unknown) => Promise.reject(new Error(`${call} number ${after} failed`, { cause })));
         tried.faults += 1;

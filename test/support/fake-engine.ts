@@ -1,11 +1,10 @@
-// A job engine whose jobs only count: a job that runs twice, nowhere, or goes back in time is noticed.
-// Pages go through real sockets, as criu's do.
+// A fake job engine whose jobs only count, which reveals duplicated, lost or rolled-back jobs. Pages use real sockets, as with CRIU.
 import { type Duplex, PassThrough } from 'node:stream';
-import type { ArrivingJob, Attach, Attached, FrozenJob, JobEngine, RunningJob, TakePages } from '../../src/agent/jobs/job/types.ts';
+import type { ArrivingJob, Attach, AttachedStreams, FrozenJob, JobEngine, RunningJob, PageStreamHandler } from '../../src/agent/jobs/job/types.ts';
 import { FarmError } from '../../src/base/errors.ts';
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
-import type { Obstacle } from '../../src/cluster/messages/jobs.ts';
-import type { StreamPositions } from '../../src/cluster/messages/luggage.ts';
+import type { MigrationBlocker } from '../../src/cluster/messages/jobs.ts';
+import type { StreamPositions } from '../../src/cluster/messages/job-metadata.ts';
 import type { Ended } from '../../src/cluster/messages/streams.ts';
 import { memoryNotes } from './memory-notes.ts';
 import { socketPair } from './socket-pair.ts';
@@ -30,18 +29,18 @@ export function jobSpec(home: number, deputy: number, more: Partial<JobSpec> = {
   };
 }
 
-/** All nodes of a test: which copy of each job runs. */
-export class FakeWorld {
+/** Tracks the running copy of each job across all nodes. */
+export class FakeJobCluster {
   /** Job -> node, of the copies that run. */
   readonly running = new Map<string, number>();
   /** The number to which each job has counted, wherever it ran. */
   readonly counts = new Map<string, number>();
   readonly faults: string[] = [];
-  /** Conversations with page servers that are not over. */
+  /** Open page server connections. */
   talking = 0;
   /** Bytes of each job. */
   memory = 1000;
-  obstacles: readonly Obstacle[] = [];
+  obstacles: readonly MigrationBlocker[] = [];
 
   begin(id: string, node: number, count: number): void {
     const other = this.running.get(id);
@@ -57,7 +56,7 @@ export class FakeWorld {
     return this.counts.get(id) ?? 0;
   }
 
-  /** Every job that runs does a piece of work. */
+  /** Advances every running job by one step. */
   work(): void {
     for (const id of this.running.keys()) this.counts.set(id, (this.counts.get(id) ?? 0) + 1);
   }
@@ -66,13 +65,13 @@ export class FakeWorld {
 export class FakeEngine implements JobEngine {
   /** Functions that end a job, by the job's id. */
   readonly ends = new Map<string, (ended: Ended) => void>();
-  /** Number of copies that stand still, on their way out or in. */
+  /** Number of frozen copies, outgoing or incoming. */
   standing = 0;
-  private readonly world: FakeWorld;
+  private readonly environment: FakeJobCluster;
   private readonly node: number;
 
-  constructor(world: FakeWorld, node: number) {
-    this.world = world;
+  constructor(environment: FakeJobCluster, node: number) {
+    this.environment = environment;
     this.node = node;
   }
 
@@ -81,14 +80,14 @@ export class FakeEngine implements JobEngine {
   }
 
   restart(spec: JobSpec): Promise<RunningJob> {
-    return Promise.resolve(this.run(spec, this.world.counts.get(spec.id) ?? 0));
+    return Promise.resolve(this.run(spec, this.environment.counts.get(spec.id) ?? 0));
   }
 
   receive(spec: JobSpec): Promise<ArrivingJob> {
     let count: number | undefined;
     let over = false;
     const end = (how: string): void => {
-      if (over) this.world.faults.push(`${spec.id} is ${how} on ${this.node} after it was ended`);
+      if (over) this.environment.faults.push(`${spec.id} is ${how} on ${this.node} after it was ended`);
       over = true;
     };
     return Promise.resolve({
@@ -114,17 +113,17 @@ export class FakeEngine implements JobEngine {
   }
 
   private run(spec: JobSpec, from: number): RunningJob {
-    const { world, node } = this;
-    world.begin(spec.id, node, from);
+    const { environment, node } = this;
+    environment.begin(spec.id, node, from);
     const ended = new Promise<Ended>((resolve) => {
       this.ends.set(spec.id, resolve);
     });
-    const beganAt = world.counts.get(spec.id) ?? 0;
+    const beganAt = environment.counts.get(spec.id) ?? 0;
     return {
       ...{ spec, pid: 4242, input: new PassThrough(), output: new PassThrough(), errors: undefined, ended },
       signal: (name) => {
-        if (name === 'SIGKILL' && world.running.get(spec.id) === node) {
-          world.halt(spec.id, node);
+        if (name === 'SIGKILL' && environment.running.get(spec.id) === node) {
+          environment.halt(spec.id, node);
           this.ends.get(spec.id)?.({ status: 137, cpuTime: 0 });
         }
         return Promise.resolve();
@@ -132,19 +131,19 @@ export class FakeEngine implements JobEngine {
       resize: () => Promise.resolve(),
       giveWay() {},
       hasNewCode: () => false,
-      usage: () => Promise.resolve({ cpuTime: ((world.counts.get(spec.id) ?? 0) - beganAt) * 1000, waited: 0, memory: world.memory, processes: 1 }),
-      obstacles: () => Promise.resolve(world.obstacles),
-      copy: async (pages) => ({ sent: await this.say(pages, world.memory), written: 0 }),
+      usage: () => Promise.resolve({ cpuTime: ((environment.counts.get(spec.id) ?? 0) - beganAt) * 1000, waited: 0, memory: environment.memory, processes: 1 }),
+      obstacles: () => Promise.resolve(environment.obstacles),
+      copy: async (pages) => ({ sent: await this.sendPages(pages, environment.memory), written: 0 }),
       freeze: async (pages, begun) => {
         begun();
-        const count = world.halt(spec.id, node);
+        const count = environment.halt(spec.id, node);
         this.standing += 1;
         const thaw = (): void => {
           this.standing -= 1;
-          world.begin(spec.id, node, count);
+          environment.begin(spec.id, node, count);
         };
         try {
-          await this.say(pages, 100);
+          await this.sendPages(pages, 100);
         } catch (error) {
           thaw();
           throw error;
@@ -157,19 +156,19 @@ export class FakeEngine implements JobEngine {
     };
   }
 
-  private async say(pages: TakePages, bytes: number): Promise<number> {
-    this.world.talking += 1;
+  private async sendPages(pages: PageStreamHandler, bytes: number): Promise<number> {
+    this.environment.talking += 1;
     try {
-      return await say(pages, bytes);
+      return await sendPages(pages, bytes);
     } finally {
-      this.world.talking -= 1;
+      this.environment.talking -= 1;
     }
   }
 
   private frozen(spec: JobSpec, count: number, thaw: () => void): FrozenJob {
     let over = false;
     const end = (how: string): void => {
-      if (over) this.world.faults.push(`${spec.id} is ${how} on ${this.node} after it was ended`);
+      if (over) this.environment.faults.push(`${spec.id} is ${how} on ${this.node} after it was ended`);
       over = true;
     };
     return {
@@ -190,7 +189,7 @@ export class FakeEngine implements JobEngine {
   }
 }
 
-/** A page server of criu's: answers how much it got when all is said, and closes its end at once. */
+/** Fake CRIU page server: replies with the byte count after the transfer, then closes. */
 async function pageServer(): Promise<Duplex> {
   const [agents, own] = await socketPair();
   let got = 0;
@@ -202,7 +201,7 @@ async function pageServer(): Promise<Duplex> {
 }
 
 /** Announces `bytes` as criu does, and waits for the answer. */
-async function say(pages: TakePages, bytes: number): Promise<number> {
+async function sendPages(pages: PageStreamHandler, bytes: number): Promise<number> {
   const [agents, own] = await socketPair();
   pages(agents);
   own.write(Buffer.concat([Buffer.alloc(bytes - 1, 'p'), Buffer.from('\n')]));
@@ -214,7 +213,7 @@ async function say(pages: TakePages, bytes: number): Promise<number> {
 }
 
 /** Streams that only have positions. */
-export const fakeAttach: Attach = (job, from): Attached => {
+export const fakeAttach: Attach = (job, from): AttachedStreams => {
   let release = (): void => {};
   const released = new Promise<void>((resolve) => {
     release = resolve;
@@ -222,7 +221,7 @@ export const fakeAttach: Attach = (job, from): Attached => {
   return {
     over: Promise.race([released, job.ended.then(() => {})]),
     pause() {},
-    standing: () => positionsOf(from),
+    pausedPositions: () => positionsOf(from),
     unpause() {},
     delivered: () => Promise.resolve(),
     detach: (): Promise<StreamPositions> => Promise.resolve(positionsOf(from)),

@@ -1,4 +1,4 @@
-// A network in memory between nodes: streams that a test can cut, which lose the bytes on their way.
+// An in-memory network whose streams a test can cut, losing the bytes in flight.
 import type { Duplex } from 'node:stream';
 import { duplexPair } from '../../src/base/duplex-pair.ts';
 import { FarmError } from '../../src/base/errors.ts';

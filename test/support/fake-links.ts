@@ -8,10 +8,10 @@ type Handler = (from: number, header: unknown, stream: Duplex) => void;
 type Answerer = (from: number, body: unknown) => Promise<unknown>;
 
 /** Result of a call or stream: `lost` before it arrived, or `cut` after that. */
-export type Fate = 'arrives' | 'lost' | 'cut';
+export type DeliveryOutcome = 'arrives' | 'lost' | 'cut';
 
 export class FakeLinks {
-  fate: (from: number, to: number, what: string) => Fate = () => 'arrives';
+  fate: (from: number, to: number, what: string) => DeliveryOutcome = () => 'arrives';
   /** Nodes whose agent does not run. */
   readonly down = new Set<number>();
   private readonly handlers = new Map<string, Handler>();

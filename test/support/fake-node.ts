@@ -1,10 +1,10 @@
-// A node as the parts that deal with jobs see it, for tests: alone, with a clock that stands, unless the test gives it more.
+// A fake node for the job code. By default it has no peers and a stopped clock.
 
 import { Hosting } from '../../src/agent/jobs/job/hosting.ts';
 import type { ThisNode } from '../../src/agent/jobs/job/this-node.ts';
 import type { Attach } from '../../src/agent/jobs/job/types.ts';
-import type { Versions } from '../../src/cluster/messages/luggage.ts';
-import { FakeEngine, type FakeWorld, fakeAttach } from './fake-engine.ts';
+import type { Versions } from '../../src/cluster/messages/job-metadata.ts';
+import { FakeEngine, type FakeJobCluster, fakeAttach } from './fake-engine.ts';
 import { FakeLinks } from './fake-links.ts';
 import type { VirtualTimers } from './virtual-timers.ts';
 
@@ -14,12 +14,12 @@ export function fakeNode(self: number, more: Partial<ThisNode> = {}): ThisNode {
   return { self, link: new FakeLinks().of(self), versions, member: () => undefined, others: () => [], now: () => 0, after() {}, log() {}, ...more };
 }
 
-/** Returns the part of a node that has to do with time. */
+/** Returns a node's clock and timer functions. */
 export function clockOf(timers: VirtualTimers): Pick<ThisNode, 'now' | 'after'> {
   return { now: () => timers.now(), after: (milliseconds, run) => timers.after(milliseconds, run) };
 }
 
-/** Returns the real keeper of a node's jobs, with an engine whose jobs only count. */
-export function fakeHosting(node: ThisNode, world: FakeWorld, attach: Attach = fakeAttach): Hosting {
-  return new Hosting(node, new FakeEngine(world, node.self), attach, () => false);
+/** Returns the real job host with a fake engine. */
+export function fakeHosting(node: ThisNode, environment: FakeJobCluster, attach: Attach = fakeAttach): Hosting {
+  return new Hosting(node, new FakeEngine(environment, node.self), attach, () => false);
 }

@@ -1,4 +1,4 @@
-// Makes and builds a farm for the boot tests by the commands of a user, and uses its machines through their consoles.
+// Creates farms for the boot tests through the CLI, and drives their machines by console.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -49,24 +49,24 @@ export function makeFarm(name: string, image = 'debian-13'): string {
     .replace('    image: debian-13', `    image: ${image}`)
     .replace(/^ {4}shared:.*\n/m, '');
   writeFileSync(config, text.replace('    # console_login: true', '    console_login: true'));
-  // The loops with which tests make a load have to stay on their node.
+  // Load-generating loops must stay on their node.
   writeFileSync(config, readFileSync(config, 'utf8').replace(/^ {4}openmosix: .*\n/m, ''));
-  // Instead of bash, which draws over what it prints: a shell without prompt, echo and line editing, and without the kernel's messages amid its lines.
+  // Replace bash, which redraws its output, by a shell without prompt, echo, line editing or kernel messages.
   const root = join(directory, 'overlays', 'root', 'root');
   mkdirSync(root, { recursive: true });
   writeFileSync(join(root, '.bash_profile'), "stty -echo\ndmesg -n 1\nexport PS1=''\nexec sh\n");
   return directory;
 }
 
-/** The longer timeout is for busy hosts, where udev needs more than systemd's 90 s to find the serial port, and nobody would be at the console. */
+/** On busy hosts udev can exceed systemd's 90 s to find the serial port, leaving no console login. */
 export const kernelArgs: string = `${labKernelArgs} systemd.default_device_timeout_sec=600`;
 
-/** What a lab runs, as it was built. */
+/** Returns the built programs that a lab runs. */
 export function programsOf(directory: string): { readonly serve: LabOptions['serve']; readonly supervisor: string } {
   return { serve: { command: process.execPath, args: [command, '-C', directory, 'serve', '--log-format', 'json', '--kernel-args', kernelArgs] }, supervisor };
 }
 
-/** A lab of the farm's own network with `farm serve` in it, and a machine for each node of it; `machines` to have others. */
+/** Starts a lab with `farm serve` and a machine per node, unless `machines` is given. */
 export async function labOf(
   directory: string,
   { memoryMiB = 512, machines, powerOn }: { readonly memoryMiB?: number; readonly machines?: LabOptions['machines']; readonly powerOn?: boolean } = {},
@@ -84,8 +84,8 @@ export async function labOf(
   });
 }
 
-/** Asks `farm status` until `test` holds for every named node. Bounded by `signal`, whose reason then tells where the nodes were. */
-export async function until(directory: string, names: readonly string[], test: (node: NodeStatus) => boolean, seconds: number): Promise<readonly NodeStatus[]> {
+/** Polls `farm status` until `test` holds for all named nodes. If `signal` aborts, the error shows their stages. */
+export async function waitForNodes(directory: string, names: readonly string[], test: (node: NodeStatus) => boolean, seconds: number): Promise<readonly NodeStatus[]> {
   const end = Date.now() + seconds * 1000;
   for (;;) {
     const nodes = (await fetchStatus(directory)).nodes.filter(({ name }) => names.includes(name));
@@ -102,13 +102,12 @@ export async function onConsole(lab: Lab, machine: string, line: string, seconds
   const mark = `mark${++marks}x${process.pid}`;
   const log = lab.consoleLog(machine);
   const socket = connect(lab.consoleSocket(machine));
-  socket.on('error', () => {}); // the wait below says what is missing
-  socket.resume(); // QEMU writes a byte that its client was too slow for into the log twice: it is read, and when the line has begun there is no client
+  socket.on('error', () => {}); // the wait below reports the failure
+  socket.resume(); // QEMU logs a byte twice if its client is slow, so drain the socket, and disconnect once the command starts
   const failed = (): Error => new Error(`${machine} did not finish within ${seconds} s: ${line}\n${readFileSync(log, 'utf8').slice(-2000)}`);
   const end = AbortSignal.timeout(seconds * 1000);
   try {
-    // A login that is still under way drops what is typed ahead: knock until the shell answers. The shell joins the halves of a mark, so
-    // that an echo of what is typed is not taken for the answer.
+    // A login in progress drops type-ahead, so retry until the shell responds. The marker is typed in halves so that its echo does not match.
     const knock = setInterval(() => socket.write(`echo '${mark}'-'ready'\r`), 1000);
     const ready = await waitForText(log, new RegExp(`${mark}-ready`), end).finally(() => clearInterval(knock));
     if (ready === undefined) throw failed();

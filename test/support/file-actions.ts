@@ -1,4 +1,4 @@
-// Random changes of a few files in one directory: made by NFS as a client makes them, and in a model that says what must be there.
+// Random file operations, applied both over NFS and to a model.
 import { createHash } from 'node:crypto';
 import type { Nfs3Client } from './nfs3-client.ts';
 
@@ -56,7 +56,7 @@ const noEntry = 2;
 async function isDone(client: Nfs3Client, root: Buffer, action: Action, isRepeated: boolean): Promise<boolean> {
   if (action.kind === 'remove' || action.kind === 'rename') {
     const { status } = await (action.kind === 'remove' ? client.remove(root, action.name) : client.rename(root, action.name, root, action.to));
-    // NOENT shows that the first call has worked, but promises nothing: a further change of the directory has to be acknowledged.
+    // NOENT shows that the first call took effect, not that it is durable; that takes another acknowledged directory change.
     return status === 0 || (isRepeated && status === noEntry && (await client.setattr(root, { mtime: 'now' })).status === 0);
   }
   const { handle } = action.kind === 'write' ? await client.create(root, action.name, { mode: newMode }) : await client.lookup(root, action.name);

@@ -1,4 +1,4 @@
-// A Debian 13 server that has never seen farm, in namespaces of this machine. Each one begins from the same root, which mmdebstrap makes once.
+// A pristine Debian 13 server in namespaces. All instances start from one root built by mmdebstrap.
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
@@ -82,7 +82,7 @@ umount -l /old
 echo
 exec "$@"`;
 
-/** With `systemd` that is the server's first program, and the server has a network of its own with nothing in it; otherwise it has this machine's. */
+/** With `systemd`, boots systemd in an empty private network; otherwise shares the host's network. */
 export async function startFreshServer({ systemd = false } = {}): Promise<FreshServer> {
   const root = freshRoot();
   const scratch = mkdtempSync(join(top, '.farm', 'server-'));

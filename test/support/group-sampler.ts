@@ -1,14 +1,14 @@
-// Measures a node of native-nodes.ts as a PC with one processor: by its cgroup, because all these nodes have one /proc/stat.
+// Samples a node of native-nodes.ts as a one-CPU machine. Uses its cgroup, because the nodes share /proc/stat.
 import { readdirSync, readFileSync } from 'node:fs';
 import { freemem, totalmem } from 'node:os';
 import { statOf } from '../../src/agent/jobs/criu/processes.ts';
-import type { Sampler, Work } from '../../src/agent/machine/sample.ts';
-import { ownShare, shareOf } from '../../src/agent/machine/share.ts';
-import { loadUnits, noLoad, smooth, usableMemory } from '../../src/cluster/load.ts';
+import type { Sampler, CpuActivity } from '../../src/agent/machine/sample.ts';
+import { ownCpuUsage, readCgroupCpuUsage } from '../../src/agent/machine/cpu-usage.ts';
+import { loadUnits, noLoad, smoothLoad, usableMemory } from '../../src/cluster/load.ts';
 
 const top = '/sys/fs/cgroup';
 
-/** Returns the processes in a cgroup and below it. A cgroup that goes meanwhile has none. */
+/** Returns the pids in a cgroup subtree, ignoring cgroups that vanish. */
 function pidsBelow(path: string): readonly number[] {
   try {
     const below = readdirSync(path, { withFileTypes: true }).flatMap((each) => (each.isDirectory() ? pidsBelow(`${path}/${each.name}`) : []));
@@ -19,10 +19,10 @@ function pidsBelow(path: string): readonly number[] {
 }
 
 export function groupSampler(): Sampler {
-  const look = (at: number) => ({ at, all: shareOf(top).used, own: ownShare().used });
+  const look = (at: number) => ({ at, all: readCgroupCpuUsage(top).used, own: ownCpuUsage().used });
   let last = look(performance.now());
   let load = noLoad;
-  let work: Work = { runnable: 0, working: 0, agent: { working: 0, waiting: 0 } };
+  let work: CpuActivity = { runnable: 0, working: 0, agent: { working: 0, waiting: 0 } };
   return {
     cpus: () => 1,
     work: () => work,
@@ -32,7 +32,7 @@ export function groupSampler(): Sampler {
       const part = (name: 'all' | 'own'): number => (last[name] - before[name]) / Math.max(1, at - before.at);
       const running = pidsBelow(top).filter((pid) => pid !== process.pid && statOf(pid)?.state === 'R').length;
       work = { runnable: Math.max(running, part('all')), working: part('all'), agent: { working: part('own'), waiting: 0 } };
-      load = smooth(load, work.runnable);
+      load = smoothLoad(load, work.runnable);
       const [total, free] = [totalmem(), freemem()];
       return {
         ...{ load: loadUnits(load.upper, 1, speed), utilization: Math.min(1, work.working), pressure: { cpu: 0, memory: 0, io: 0 } },

@@ -10,7 +10,7 @@ import { run } from '../../src/base/processes.ts';
 import { kernelRelease } from '../../src/image/boot/initramfs.ts';
 import { encodeCpio } from '../../src/image/formats/cpio.ts';
 import { labKernelArgs } from '../../src/lab/lab.ts';
-import { labProcessor } from '../../src/lab/qemu.ts';
+import { labCpuModel } from '../../src/lab/qemu.ts';
 
 export interface GuestOptions {
   /** A built image: its kernel, its initramfs' drivers, and `root.squashfs` as the machine's own root unless `root` is given. */
@@ -19,7 +19,7 @@ export interface GuestOptions {
   readonly root?: string;
   /** A tar that is unpacked at `/`. */
   readonly files?: string;
-  /** The namespace that has `tap`, and the address that the machine gives its card: `10.11.0.11/24`. */
+  /** The namespace containing `tap`, and the guest's address, such as `10.11.0.11/24`. */
   readonly space: string;
   readonly tap: string;
   readonly mac: string;
@@ -78,7 +78,7 @@ export class Guest {
           '-accel',
           'tcg,thread=single,tb-size=256',
           '-cpu',
-          labProcessor,
+          labCpuModel,
           '-m',
           String(options.memoryMiB ?? 512),
         ],
@@ -107,12 +107,12 @@ export class Guest {
     return text;
   }
 
-  /** Settles when what now runs has printed this. */
+  /** Waits until the running command prints `pattern`. */
   async printed(pattern: RegExp, seconds = 60): Promise<void> {
     await this.until(pattern, seconds, 'keep');
   }
 
-  /** Waits for text on the console; takes it and what stands before it away, unless it is to be kept. */
+  /** Waits for `pattern` on the console, and consumes output through the match unless `then` is `keep`. */
   private async until(pattern: RegExp, seconds: number, then: 'take' | 'keep' = 'take'): Promise<RegExpExecArray> {
     return new Promise((resolve, reject) => {
       const check = (): void => {

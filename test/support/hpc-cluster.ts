@@ -8,7 +8,7 @@ import { formatEntries, parseMap } from '../../src/cluster/map/map.ts';
 const noFlags: AdminFlags = { stay: false, lstay: false, block: false, quiet: false, nomfs: false, expel: false };
 const mebibyte = 2 ** 20;
 
-/** A node as it is when nothing is said of it. */
+/** Returns a node with default values. */
 export function hpcNode(id: number, more: Partial<HpcNode> = {}): HpcNode {
   return {
     id,
@@ -30,7 +30,7 @@ export function hpcNode(id: number, more: Partial<HpcNode> = {}): HpcNode {
   };
 }
 
-/** A job as it is when nothing is said of it. */
+/** Returns a job with default values. */
 export function hpcJob(pid: number, more: Partial<HpcJob> = {}): HpcJob {
   return {
     ...{ pid, uid: 1000, command: 'awk', node: 1, atHome: true, moves: 0, locked: false, goingTo: undefined, cpu: 1, memory: 34 * mebibyte, used: 5000 },

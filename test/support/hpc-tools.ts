@@ -1,8 +1,8 @@
 // Runs a tool of the nodes in this process: /hpc is the live tree itself, and the tool's output is kept.
 import { hpcDirectory } from '../../src/agent/hpc/hpc-directory.ts';
 import { openHpc } from '../../src/agent/tools/hpc.ts';
-import { ownWorld } from '../../src/agent/tools/own-world.ts';
-import type { Tool, World } from '../../src/agent/tools/tool.ts';
+import { processToolEnvironment } from '../../src/agent/tools/process-environment.ts';
+import type { Tool, ToolEnvironment } from '../../src/agent/tools/tool.ts';
 import { treeFiles } from '../../src/agent/tools/tree-files.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
 import type { Clock } from '../../src/base/clock.ts';
@@ -25,7 +25,7 @@ export interface ToolWorld {
   hostname: string;
   addresses: LocalAddress[];
   /** Number of pauses that pass before the user interrupts. */
-  patience: number;
+  timeoutMs: number;
   run(tool: Tool, ...args: readonly string[]): Promise<Said>;
 }
 
@@ -33,7 +33,7 @@ export function local(name: string, address: string): LocalAddress {
   return { interface: name, address: ipv4(address), network: undefined };
 }
 
-export function toolWorld(): ToolWorld {
+export function toolEnvironment(): ToolWorld {
   let now = 1_000_000;
   const cluster = new HpcCluster();
   const clock: Clock = {
@@ -54,13 +54,13 @@ export function toolWorld(): ToolWorld {
     files,
     hostname: 'n1',
     addresses: [local('lo', '127.0.0.1'), local('eth0', '10.11.0.11')],
-    patience: 3,
+    timeoutMs: 3,
     async run(tool, ...args) {
       let out = '';
-      let complaint = '';
+      let errorText = '';
       let pauses = 0;
-      const world: World = {
-        ...ownWorld(openHpc('/hpc', treeFiles(tree, 0))),
+      const environment: ToolEnvironment = {
+        ...processToolEnvironment(openHpc('/hpc', treeFiles(tree, 0))),
         hostname: made.hostname,
         addresses: () => made.addresses,
         readText(path) {
@@ -72,19 +72,19 @@ export function toolWorld(): ToolWorld {
         out: (text) => {
           out += text;
         },
-        complain: (text) => {
-          complaint += text;
+        stderr: (text) => {
+          errorText += text;
         },
         async pause() {
           pauses += 1;
-          return pauses >= made.patience;
+          return pauses >= made.timeoutMs;
         },
       };
       try {
-        return { status: await tool(args, world), out, complaint };
+        return { status: await tool(args, environment), out, complaint: errorText };
       } catch (error) {
         if (!(error instanceof FarmError)) throw error;
-        return { status: 2, out, complaint: `${complaint}${error.message}\n${error.hint === undefined ? '' : `  ${error.hint}\n`}` };
+        return { status: 2, out, complaint: `${errorText}${error.message}\n${error.hint === undefined ? '' : `  ${error.hint}\n`}` };
       }
     },
   };

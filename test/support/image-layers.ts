@@ -5,7 +5,7 @@ import { type ManifestEntry, parseMtree } from '../../src/image/formats/mtree.ts
 import type { TarEntry } from '../../src/image/formats/tar.ts';
 import type { LayerEntry } from './container-layout.ts';
 
-/** Every path of `image` (`images/NAME/VERSION`) that `wanted` says yes to, in the manifest's order; a file's further names are links to its first. */
+/** Yields the `wanted` paths of `image` (`images/NAME/VERSION`) in manifest order. Further names of a file become hard links. */
 export function* layerOfImage(image: string, wanted: (path: string) => boolean): Iterable<LayerEntry> {
   const first = new Map<number, string>();
   for (const entry of parseMtree(readFileSync(join(image, 'root.mtree')))) {

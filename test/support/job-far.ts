@@ -4,11 +4,11 @@ import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { type Duplex, PassThrough } from 'node:stream';
-import type { JobEngine, RunningJob, TakePages } from '../../src/agent/jobs/job/types.ts';
+import type { JobEngine, RunningJob, PageStreamHandler } from '../../src/agent/jobs/job/types.ts';
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
 
-/** A job that has arrived on another machine, as a test needs it. */
-export interface Arrived {
+/** Handle of a job migrated to another machine. */
+export interface RemoteJob {
   readonly output: NodeJS.ReadableStream;
   readonly errors: NodeJS.ReadableStream;
   write(text: string): void;
@@ -23,13 +23,13 @@ export interface Place {
 }
 
 export interface Receiving {
-  listen(): Promise<TakePages>;
+  listen(): Promise<PageStreamHandler>;
   restore(images: Buffer, unread: Buffer): Promise<void>;
-  run(): Promise<Arrived>;
+  run(): Promise<RemoteJob>;
   drop(): Promise<void>;
 }
 
-function arrived(job: RunningJob): Arrived {
+function arrived(job: RunningJob): RemoteJob {
   return {
     output: job.output,
     errors: job.errors ?? new PassThrough().end(),
@@ -110,7 +110,7 @@ export function far(address: string, port: number): Place {
 }
 
 /** Connects to the page server with this number on the other machine. */
-function tunnel(address: string, port: number, pages: unknown): TakePages {
+function tunnel(address: string, port: number, pages: unknown): PageStreamHandler {
   return (criu) => {
     const there = connect({ host: address, port, allowHalfOpen: true }, () => {
       there.write(`${JSON.stringify({ name: 'pages', body: pages })}\n`);
@@ -125,14 +125,14 @@ function join(a: Duplex, b: Duplex): void {
   b.pipe(a);
 }
 
-/** Conversations with page servers here, by number. */
+/** Local page server connections by number. */
 const listening = new Map<number, Duplex>();
 
 /** The other end of `far`. */
 export async function serveEngine(engine: JobEngine, port: number): Promise<void> {
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     socket.once('data', (first: Buffer) => {
-      socket.pause(); // what follows is for whoever takes the connection on
+      socket.pause(); // leave the remaining data for the next reader
       const end = first.indexOf(10);
       const { name, body } = JSON.parse(first.subarray(0, end).toString());
       if (name === 'pages') {

@@ -4,13 +4,13 @@
 import { startJobEngine } from '../../src/agent/jobs/criu/engine.ts';
 import { openAgentLog } from '../../src/agent/log.ts';
 import { far, near, type Place, serveEngine } from './job-far.ts';
-import { plainSpec, specOf } from './job-scenes.ts';
+import { plainSpec, specOf } from './job-fixtures.ts';
 import { move, trials } from './job-trials.ts';
 
 const log = openAgentLog(process.stderr, false);
 const [command = '', ...args] = process.argv.slice(2);
 
-/** Each its own directory and cgroups, so that one machine can be both ends. */
+/** Separate directories and cgroups let one machine be both source and target. */
 const engineAt = (name: string) => startJobEngine({ log, rootOf: async () => '/', directory: `/run/test-${name}`, cgroups: `/sys/fs/cgroup/test-${name}` });
 
 const say = (value: object): void => void process.stdout.write(`${JSON.stringify(value)}\n`);

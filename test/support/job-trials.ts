@@ -1,13 +1,12 @@
-// Runs the steps of a boot test with jobs on the node itself, where waiting for a line is cheap.
-// Each step returns what it saw, and the test judges.
+// Runs job test steps on the node itself, where waiting for output is cheap. Each returns its observations for the test to check.
 
-import type { JobEngine, Round } from '../../src/agent/jobs/job/types.ts';
+import type { JobEngine, PreCopyRound } from '../../src/agent/jobs/job/types.ts';
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
-import type { Arrived, Place } from './job-far.ts';
-import { plainSpec } from './job-scenes.ts';
+import type { RemoteJob, Place } from './job-far.ts';
+import { plainSpec } from './job-fixtures.ts';
 
-/** All that comes out of a job, on whatever node. */
-class Heard {
+/** Collects a job's output across nodes. */
+class JobOutput {
   text = '';
   private wake = (): void => {};
 
@@ -52,16 +51,16 @@ const now = (): number => Math.round(performance.now());
 export async function move(source: JobEngine, place: Place, spec: JobSpec, rounds: number): Promise<object> {
   const t0 = now();
   const job = await source.start(spec);
-  const [output, errors] = [new Heard(), new Heard()];
+  const [output, errors] = [new JobOutput(), new JobOutput()];
   output.listen(job.output);
   if (job.errors !== undefined) errors.listen(job.errors);
   const t1 = now();
   await output.moreLines(5);
   const usage = await job.usage();
-  const obstacles = await job.obstacles();
+  const blockers = await job.obstacles();
   const t2 = now();
   const there = await place.receive(spec);
-  const copied: Round[] = [];
+  const copied: PreCopyRound[] = [];
   for (let round = 0; round < rounds; round += 1) copied.push(await job.copy(await there.listen()));
   const port = await there.listen();
   const t3 = now();
@@ -82,7 +81,7 @@ export async function move(source: JobEngine, place: Place, spec: JobSpec, round
     status,
     errors: errors.text.trim(),
     usage,
-    obstacles: obstacles.map(({ code }) => code),
+    obstacles: blockers.map(({ code }) => code),
     copied,
     images: frozen.images.length,
     ms: { start: t1 - t0, copy: t3 - t2, freeze: t4 - t3, restore: t5 - t4, run: t6 - t5, stood: t6 - t3 },
@@ -90,14 +89,14 @@ export async function move(source: JobEngine, place: Place, spec: JobSpec, round
 }
 
 export const trials: Readonly<Record<string, (source: JobEngine, place: Place) => Promise<object>>> = {
-  /** Frozen for a place that does not take it. */
+  /** Freezes a job for a target that rejects it. */
   async thaw(source, place) {
     const spec = {
       ...plainSpec(1, 'n1'),
       args: ['sh', '-c', 'trap "echo continued" CONT; trap "echo child" CHLD; while read -r x; do echo "$x"; done; echo over; exit 3'],
     };
     const job = await source.start(spec);
-    const output = new Heard();
+    const output = new JobOutput();
     output.listen(job.output);
     job.input.write('one\n');
     await output.moreLines(1);
@@ -115,11 +114,11 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
     return { text: output.text, unread: frozen.unread.length, status };
   },
 
-  /** Input that nobody reads, more than a pipe takes, goes with it. */
+  /** Unread input larger than a pipe migrates with the job. */
   async input(source, place) {
     const spec = { ...plainSpec(2, 'n1'), args: ['sh', '-c', 'trap : USR1; echo up; sleep 1000; wc -c'] };
     const job = await source.start(spec);
-    const output = new Heard();
+    const output = new JobOutput();
     output.listen(job.output);
     await output.moreLines(1);
     job.input.write('x'.repeat(200_000));
@@ -135,11 +134,11 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
     return { unread: frozen.unread.length, status: await moved.ended, text: output.text.replace('up\n', '').trim() };
   },
 
-  /** The clock that programs measure time with goes on, whatever the other node's shows. */
+  /** The monotonic clock continues regardless of the target's clock. */
   async clock(source, place) {
     const spec = { ...plainSpec(3, 'n1'), args: ['sh', '-c', 'while read -r x; do read -r up rest < /proc/uptime; echo $up; done'] };
     const job = await source.start(spec);
-    const output = new Heard();
+    const output = new JobOutput();
     output.listen(job.output);
     job.input.write('\n');
     await output.moreLines(1);
@@ -152,11 +151,11 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
     return { status: await moved.ended, passed: (after ?? 0) - (before ?? 0) };
   },
 
-  /** An interactive shell with a stopped job in it, moved under its user's hands. */
+  /** Migrates an interactive shell with a stopped job while in use. */
   async terminal(source, place) {
     const spec: JobSpec = { ...plainSpec(4, 'n1'), args: ['bash', '--norc', '--noediting', '-i'], streams: 'terminal', window: { columns: 77, rows: 22 } };
     const job = await source.start(spec);
-    const screen = new Heard();
+    const screen = new JobOutput();
     screen.listen(job.output);
     job.input.write('PS1="<\\$?>"; x=5; stty size\n');
     await screen.until(/22 77\r\n<0>/);
@@ -177,7 +176,7 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
     moved.write('jobs; echo x=$x; stty size\n');
     const after = await screen.until(/Stopped[^\r]*\r\nx=5\r\n33 99\r\n<0>/, from);
     moved.write('fg\n');
-    // The shell says that it goes on before it has the terminal.
+    // The shell reports the resume before the terminal is handed over.
     const interrupt = setInterval(() => moved.write('\x03'), 300);
     await screen.until(/fg\r\n[\s\S]*\^C[\s\S]*<130>/, from);
     clearInterval(interrupt);
@@ -185,7 +184,7 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
     return { status: await moved.ended, after };
   },
 
-  /** Each of these has what cannot move; the job is asked, and runs on. */
+  /** Each job has a migration blocker, and keeps running after the check. */
   async obstacles(source) {
     const kinds: Readonly<Record<string, Partial<JobSpec> & { readonly needs: string }>> = {
       socket: {
@@ -203,7 +202,7 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
     const seen: Record<string, readonly string[]> = {};
     for (const [index, [kind, { needs: _needs, ...more }]] of Object.entries(kinds).entries()) {
       const job = await source.start({ ...plainSpec(30 + index, 'n1'), ...more });
-      const output = new Heard();
+      const output = new JobOutput();
       output.listen(job.output);
       await output.until(/ready/);
       seen[kind] = (await job.obstacles()).map(({ code, message }) => `${code}: ${message.replaceAll(/\(\d+\)|process \d+/g, '#')}`);
@@ -219,7 +218,7 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
       '$| = 1; $a = pack("Sna4x8", 2, 4712, "\\x7f\\0\\0\\1"); socket(L, 2, 1, 6); bind(L, $a); listen(L, 1); socket(S, 2, 1, 6); connect(S, $a); accept(C, L); while (<STDIN>) { print $_ }';
     const spec = { ...plainSpec(40, 'n1'), args: ['perl', '-e', program] };
     const job = await source.start(spec);
-    const output = new Heard();
+    const output = new JobOutput();
     output.listen(job.output);
     job.input.write('one\n');
     await output.moreLines(1);
@@ -242,7 +241,7 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
     const spec = { ...plainSpec(41, 'n1'), args: ['sh', '-c', 'while read -r x; do n=$((n+1)); echo "$n $x"; done'] };
     const directory = '/tmp/checkpoint-of-41';
     const job = await source.start(spec);
-    const output = new Heard();
+    const output = new JobOutput();
     output.listen(job.output);
     job.input.write('one\n');
     await output.moreLines(1);
@@ -270,7 +269,7 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
     };
     for (const [index, [kind, more]] of Object.entries(kinds).entries()) {
       const job = await source.start({ ...plainSpec(10 + index, 'n1'), environment: ['PATH=/usr/bin:/bin'], ...more });
-      const errors = new Heard();
+      const errors = new JobOutput();
       if (job.errors !== undefined) errors.listen(job.errors);
       job.output.resume();
       const { status } = await job.ended;
@@ -280,13 +279,13 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
   },
 };
 
-/** Does something in the midst of a freeze. */
+/** Runs `act` during a freeze. */
 async function freezeWith<T>(freezing: Promise<T>, act: () => void): Promise<T> {
   act();
   return freezing;
 }
 
-async function carried(job: Awaited<ReturnType<JobEngine['start']>>, place: Place, spec: JobSpec): Promise<Arrived> {
+async function carried(job: Awaited<ReturnType<JobEngine['start']>>, place: Place, spec: JobSpec): Promise<RemoteJob> {
   const there = await place.receive(spec);
   const frozen = await job.freeze(await there.listen(), () => {});
   await there.restore(frozen.images, frozen.unread);

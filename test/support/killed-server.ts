@@ -5,16 +5,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { bundle, ip, makeSpaces, removeSpaces } from '../interop/namespaces.ts';
+import { bundle, ip, makeSpaces, removeNamespaces } from '../interop/namespaces.ts';
 import { makeImage } from './made-image.ts';
 import { makeSmallFarm } from './small-farm.ts';
 
 const command = fileURLToPath(new URL('../../bin/farm', import.meta.url));
 
-/** Time for one start of the server with its load, in milliseconds. */
-export const killPatience = 20_000;
+/** Covers one server start and its load. */
+export const killCycleTimeoutMs = 20_000;
 
-/** Returns the counts of the witness. Throws if it misses anything; the farm and its logs stay then. */
+/** Returns the witness's counts. Throws if data was lost, keeping the farm and its logs. */
 export async function killUnderLoad(kills: number, seed: number): Promise<Readonly<Record<'kills' | 'found', number>>> {
   const top = mkdtempSync(join(tmpdir(), 'farm-killed-'));
   const [farm, witness, space] = [join(top, 'farm'), join(top, 'witness.mjs'), `fk${process.pid}`];
@@ -29,10 +29,10 @@ export async function killUnderLoad(kills: number, seed: number): Promise<Readon
   try {
     ip('-n', space, 'address', 'add', '10.11.0.1/24', 'dev', 'lo');
     const args = ['netns', 'exec', space, process.execPath, witness, command, farm, `/debian-13/${version}`, String(kills), String(seed)];
-    const { stdout } = await promisify(execFile)('ip', args, { timeout: (kills + 2) * killPatience });
+    const { stdout } = await promisify(execFile)('ip', args, { timeout: (kills + 2) * killCycleTimeoutMs });
     rmSync(top, { recursive: true });
     return JSON.parse(stdout);
   } finally {
-    removeSpaces([space]);
+    removeNamespaces([space]);
   }
 }

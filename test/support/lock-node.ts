@@ -12,7 +12,7 @@ import {
   nlmProgram,
   nlmVersions,
   type TestArguments,
-  type WantedLock,
+  type NlmLock,
 } from '../../src/nlm/nlm.ts';
 import { nsmProcedures, nsmProgram, readStateChange, type StateChange } from '../../src/nlm/nsm.ts';
 import { readStatusResult, writeStatusResult } from '../../src/nlm/results.ts';
@@ -24,8 +24,8 @@ import { startRpcServer } from '../../src/rpc/server.ts';
 
 const transports = ['tcp', 'udp'] as const;
 
-/** Values that come one after the other, and whoever waits for the next. */
-export class Arrivals<Value> {
+/** A queue whose next value can be awaited. */
+export class AsyncQueue<Value> {
   private readonly values: Value[] = [];
   private readonly waiting: ((value: Value) => void)[] = [];
 
@@ -46,10 +46,10 @@ export class Arrivals<Value> {
 }
 
 export interface LockNode extends Pick<Service, 'close'> {
-  readonly grants: Arrivals<TestArguments & { readonly version: NlmVersion; readonly procedure: string }>;
+  readonly grants: AsyncQueue<TestArguments & { readonly version: NlmVersion; readonly procedure: string }>;
   /** `_RES` calls. */
-  readonly results: Arrivals<{ readonly procedure: string; readonly status: NlmStatus; readonly cookie: Buffer }>;
-  readonly notices: Arrivals<StateChange>;
+  readonly results: AsyncQueue<{ readonly procedure: string; readonly status: NlmStatus; readonly cookie: Buffer }>;
+  readonly notices: AsyncQueue<StateChange>;
   /** The answer of this node to GRANTED. */
   willingness: NlmStatus;
   ask(to: Ipv4, over: Over, procedure: keyof typeof nlmProcedures, args: (writer: ByteWriter) => void): Promise<ByteReader>;
@@ -57,12 +57,12 @@ export interface LockNode extends Pick<Service, 'close'> {
     to: Ipv4,
     over: Over,
     svid: number,
-    rest?: Partial<LockArguments> & Partial<WantedLock>,
+    rest?: Partial<LockArguments> & Partial<NlmLock>,
     procedure?: 'LOCK' | 'NM_LOCK' | 'LOCK_MSG',
   ): Promise<NlmStatus>;
-  unlock(to: Ipv4, over: Over, svid: number, rest?: Partial<WantedLock>): Promise<NlmStatus>;
-  cancel(to: Ipv4, over: Over, svid: number, rest?: Partial<WantedLock>): Promise<NlmStatus>;
-  test(to: Ipv4, over: Over, svid: number, rest?: Partial<WantedLock>): Promise<ByteReader>;
+  unlock(to: Ipv4, over: Over, svid: number, rest?: Partial<NlmLock>): Promise<NlmStatus>;
+  cancel(to: Ipv4, over: Over, svid: number, rest?: Partial<NlmLock>): Promise<NlmStatus>;
+  test(to: Ipv4, over: Over, svid: number, rest?: Partial<NlmLock>): Promise<ByteReader>;
   call: ReturnType<typeof openRpcClient>['call'];
 }
 
@@ -94,15 +94,15 @@ export async function serveWithMapper(
   return { name: 'node', sockets: [], port: mapper.port, close };
 }
 
-export function wantedLock(svid: number, rest: Partial<WantedLock> = {}): WantedLock {
+export function wantedLock(svid: number, rest: Partial<NlmLock> = {}): NlmLock {
   const { handle = Buffer.from('file a'), ownerHandle = Buffer.from(`${svid}@node`), offset = 0n, length = 10n } = rest;
   return { caller: 'node', handle, ownerHandle, svid, offset, length };
 }
 
 export async function startLockNode({ address, portmapPort, transports: over = transports }: NodeOptions): Promise<LockNode> {
-  const grants: LockNode['grants'] = new Arrivals();
-  const results: LockNode['results'] = new Arrivals();
-  const notices: LockNode['notices'] = new Arrivals();
+  const grants: LockNode['grants'] = new AsyncQueue();
+  const results: LockNode['results'] = new AsyncQueue();
+  const notices: LockNode['notices'] = new AsyncQueue();
   const caller = openRpcClient({ portmapPort });
 
   const proceduresOf = (version: NlmVersion): readonly (Procedure | undefined)[] => {

@@ -9,26 +9,26 @@ export interface LossyUdp {
 }
 
 /** Delay of a late datagram, in milliseconds; others overtake it. */
-const lateness = 3;
+const lateDelayMs = 3;
 
 /**
  * Forwards to `serverPort`, then to whatever port the answers come from. `loss` and `late`: of each direction, 0 to 1. Requests themselves
  * are not lost.
  */
-export async function lossyUdp(serverPort: number, loss: number, dice: () => number, late = 0): Promise<LossyUdp> {
+export async function lossyUdp(serverPort: number, loss: number, random: () => number, late = 0): Promise<LossyUdp> {
   const front = createSocket('udp4');
   const flows = new Map<number, { readonly socket: Socket; to: number }>();
   let lost = 0;
   const isLost = () => {
-    if (dice() >= loss) return false;
+    if (random() >= loss) return false;
     lost += 1;
     return true;
   };
 
   let isClosed = false;
   const carry = (run: () => void) => {
-    if (late === 0 || dice() >= late) run();
-    else setTimeout(() => isClosed || run(), lateness);
+    if (late === 0 || random() >= late) run();
+    else setTimeout(() => isClosed || run(), lateDelayMs);
   };
 
   function flow(clientPort: number): { readonly socket: Socket; to: number } {
@@ -43,7 +43,7 @@ export async function lossyUdp(serverPort: number, loss: number, dice: () => num
     return opened;
   }
 
-  /** A client that begins anew has closed its flow. */
+  /** A restarted client has closed its flow. */
   function forward(socket: Socket, datagram: Buffer, to: number): void {
     if ([...flows.values()].some((flow) => flow.socket === socket)) socket.send(datagram, to, '127.0.0.1');
   }

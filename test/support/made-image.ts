@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ImageManifest, versionOf } from '../../src/image/built.ts';
+import { type ImageManifest, versionOf } from '../../src/image/manifest.ts';
 import { formatMtree } from '../../src/image/formats/mtree.ts';
 import { openBuildDirectory, publish } from '../../src/image/publish.ts';
 import { RootWriter } from '../../src/image/root/root-writer.ts';
@@ -18,7 +18,7 @@ export interface MadeImage {
 
 const epoch = 1_750_000_000;
 
-/** Publishes it in `images`; the version. */
+/** Publishes an image in `images` and returns its version. */
 export async function makeImage(images: string, { name, files, packages = {}, built = epoch * 1000 }: MadeImage): Promise<string> {
   const directory = join(images, name);
   const building = openBuildDirectory(directory);

@@ -1,12 +1,12 @@
 // Keeps the notes about a job in memory, in place of a directory.
 
-import type { JobNotes, LeftStreams } from '../../src/agent/jobs/job/notes.ts';
-import type { Luggage } from '../../src/cluster/messages/luggage.ts';
+import type { JobNotes, RecoveredStreams } from '../../src/agent/jobs/job/notes.ts';
+import type { JobMetadata } from '../../src/cluster/messages/job-metadata.ts';
 
 /** `noted` is there from the first note on, as if the last second had never been. */
-export function memoryNotes(): JobNotes & { readonly kept: () => LeftStreams | undefined } {
-  let left: LeftStreams | undefined;
-  let luggage: Luggage | undefined;
+export function memoryNotes(): JobNotes & { readonly kept: () => RecoveredStreams | undefined } {
+  let left: RecoveredStreams | undefined;
+  let jobMetadata: JobMetadata | undefined;
   return {
     kept: () => left,
     left() {
@@ -20,9 +20,9 @@ export function memoryNotes(): JobNotes & { readonly kept: () => LeftStreams | u
     keep(state) {
       left = { kind: 'whole', state };
     },
-    pack(value) {
-      luggage = value;
+    saveMetadata(value) {
+      jobMetadata = value;
     },
-    packed: () => luggage,
+    loadMetadata: () => jobMetadata,
   };
 }

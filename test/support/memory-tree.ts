@@ -287,7 +287,7 @@ export class MemoryTree implements Tree {
     return made;
   }
 
-  /** Cuts, or extends with zeros. */
+  /** Truncates, or extends with zeros. */
   private resize(file: MemoryObject, size: number): void {
     if (size > this.limits.fileSizeMax) throw new TreeError('FBIG', `${size} bytes`);
     const last = Math.floor(size / pageBytes);
@@ -311,7 +311,7 @@ export class MemoryTree implements Tree {
     directory.mtime = directory.ctime = this.now();
   }
 
-  /** Takes a name from an object, and the object away with its last. */
+  /** Drops one link, and deletes the object with the last. */
   private unlink(object: MemoryObject): void {
     object.links -= 1;
     object.ctime = this.now();

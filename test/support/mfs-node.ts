@@ -1,5 +1,4 @@
-// Serves the files of a node for the tests of /mfs, in a namespace or in a guest, without the rest of the agent.
-// The program is bundled, and takes its orders as lines of its standard input.
+// Serves a node's files for the /mfs tests, without the rest of the agent. Runs bundled in a namespace or guest, and reads commands from stdin.
 import { createInterface } from 'node:readline';
 import { kernelMounts, startRoots } from '../../src/agent/jobs/criu/root.ts';
 import { startRootsServer } from '../../src/agent/jobs/locks/roots-server.ts';

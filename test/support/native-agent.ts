@@ -1,16 +1,16 @@
-// The part of an agent that has jobs, for native-nodes.ts: real criu, gossip, links and deputies, but no NFS. All nodes see the same files.
-// Node 1 takes orders on a TCP port, as /hpc would: `move PID NODE`, `ask PID NODE` (which does not wait), `show PID`. Events are lines of JSON.
-// Arguments: the node's number, and `count`, `agents` and `visitSeconds` of NativeOptions.
+// An agent's job subsystem for native-nodes.ts: real CRIU, gossip, links and deputies, with shared files instead of NFS. Prints events as JSON lines.
+// Node 1 accepts commands over TCP in place of /hpc: `move PID NODE`, `ask PID NODE` (does not wait), `show PID`.
+// Arguments: the node id, and `count`, `agents` and `visitSeconds` of NativeOptions.
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
-import { giveWay } from '../../src/agent/jobs/giving-way.ts';
-import { startMigration } from '../../src/agent/jobs/migration.ts';
+import { startGuestEviction } from '../../src/agent/jobs/guest-eviction.ts';
+import { startMigration } from '../../src/agent/jobs/start.ts';
 import { startMembership } from '../../src/agent/membership/member.ts';
 import { ownFacts } from '../../src/agent/own-facts.ts';
-import { openState } from '../../src/agent/settings/kept-state.ts';
+import { openState } from '../../src/agent/settings/persistent-state.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
-import { sentence } from '../../src/base/errors.ts';
+import { errorMessage } from '../../src/base/errors.ts';
 import type { Log } from '../../src/base/log.ts';
 import { noFlags } from '../../src/cluster/entry.ts';
 import { startLink } from '../../src/cluster/link/tls-link.ts';
@@ -29,7 +29,7 @@ const now = () => performance.now();
 const sampler = groupSampler();
 let guests = (): number => 0;
 const rule = isBalancing ? { hours: undefined, awayAfter: 1000 * visitSeconds } : undefined;
-const way = giveWay({ rule, flags: () => flags, guests: () => guests(), tell: () => tell(), now, log });
+const way = startGuestEviction({ rule, flags: () => flags, guests: () => guests(), tell: () => tell(), now, log });
 const own = ownFacts({ state, flags: way.flags, sampler, guests: () => guests(), version: '0', now });
 const refuse = (reason: string) => log('warn', 'refused', { reason });
 const { table, tell } = await startMembership({
@@ -40,7 +40,7 @@ const link = await startLink({ self, map, keys, refuse, log });
 const migration = await startMigration({
   ...{ self, incarnation: state.get().incarnation, map, names: () => new Map(), keys, table, state, link, refuse, log },
   ...{ sampler, measures: own.measures, rootOf: async () => '/', locate: async () => undefined, image: '', server: '127.0.0.1', homeLost: 'kill' },
-  ...{ adopt: 'all', way, tell, report() {} },
+  ...{ adopt: 'all', eviction: way, tell, report() {} },
 });
 const { source } = migration;
 ({ guests } = migration);
@@ -57,7 +57,7 @@ async function obey([order, word, node = '']: readonly string[]): Promise<string
 
 const orders = createServer((socket) => {
   socket.on('error', () => socket.destroy());
-  socket.once('data', async (line) => socket.end(`${await obey(String(line).trim().split(' ')).catch(sentence)}\n`));
+  socket.once('data', async (line) => socket.end(`${await obey(String(line).trim().split(' ')).catch(errorMessage)}\n`));
 });
 await once(orders.listen(7100, self.address), 'listening');
 log('info', 'ready');

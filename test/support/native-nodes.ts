@@ -18,7 +18,7 @@ export interface NativeOptions {
   readonly root?: string;
   /** Default: 2. */
   readonly count?: number;
-  /** `asked`, the default: jobs move only on request. `balancing`: they spread, and leave a node for `visitSeconds` at which somebody logs in. */
+  /** `asked` (default): jobs migrate only on request. `balancing`: they spread, and avoid a node for `visitSeconds` after a login. */
   readonly agents?: 'asked' | 'balancing' | 'none';
   readonly visitSeconds?: number;
 }
@@ -32,16 +32,16 @@ export interface NativeNodes {
   start(script: string, node?: number): ChildProcessWithoutNullStreams;
   /** Returns all that such a script prints. */
   run(script: string, node?: number): Promise<string>;
-  /** Ends an agent by a signal, with all that it has started as systemd does after SIGKILL, and starts the next one. */
+  /** Restarts an agent with a signal. After SIGKILL its children are killed too, as by systemd. */
   restart(node: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
   signalAgent(node: number, signal: NodeJS.Signals): void;
   /** Kills all processes of a node at once, as a loss of power does. The node does not come back. */
-  lose(node: number): Promise<void>;
+  markLocksLost(node: number): Promise<void>;
   /** Runs a program of this machine in the network of the nodes. */
   inNetwork(...words: readonly string[]): void;
-  /** Returns the processor time that all processes of a node have used, in milliseconds. */
+  /** Returns a node's total CPU time in ms. */
   cpuTime(node: number): number;
-  /** Settles as soon as a job on node 1 has a file of this name in its directory, or after five seconds: the file may have been there too briefly. */
+  /** Waits for this file in a job directory on node 1, for at most five seconds, since a short-lived file may be missed. */
   whenMade(name: string): Promise<void>;
   /** Returns the cgroups that are left of jobs and adoptions. */
   leftovers(): readonly string[];
@@ -50,7 +50,7 @@ export interface NativeNodes {
 
 const env = { PATH: '/tmp/bin:/usr/sbin:/usr/bin:/sbin:/bin', TERM: 'dumb', HOME: '/tmp' };
 const enter = join(top, 'bench/migration/enter.sh');
-const orderScript = /* bash */ `#!/bin/bash
+const commandScript = /* bash */ `#!/bin/bash
 exec 9<>/dev/tcp/127.0.0.1/7100
 echo "\${0##*/} $*" >&9
 cat <&9`;
@@ -60,7 +60,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
   const shared = mkdtempSync(join(tmpdir(), 'farm-native-'));
   chmodSync(shared, 0o1777);
   mkdirSync(join(shared, 'bin'));
-  for (const name of ['move', 'ask', 'show']) writeFileSync(join(shared, 'bin', name), orderScript, { mode: 0o755 });
+  for (const name of ['move', 'ask', 'show']) writeFileSync(join(shared, 'bin', name), commandScript, { mode: 0o755 });
   writeFileSync(join(shared, 'bin', 'mosrun'), readFileSync(join(top, 'src/agent/tools/mosrun')), { mode: 0o755 });
   await bundle(pathToFileURL(join(top, 'test/support/native-agent.ts')), join(shared, 'agent.mjs'));
   const groups = join(cgroupsTop(), `farm-native-${process.pid}`);
@@ -146,7 +146,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
       agents.set(node, await startAgent(node));
     },
     signalAgent: (node, signal) => void agentOf(node).kill(signal),
-    lose: (node) => new Cgroup(join(groups, String(node))).kill(),
+    markLocksLost: (node) => new Cgroup(join(groups, String(node))).kill(),
     inNetwork: (...words) => void execFileSync('nsenter', ['--net', '--target', String(first), ...words]),
     cpuTime: (node) => new Cgroup(join(groups, String(node))).cpuTime(),
     async whenMade(name) {

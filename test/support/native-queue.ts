@@ -16,7 +16,7 @@ import { checkpointsPath } from '../../src/cluster/messages/server/jobs.ts';
 import type { AgentReport } from '../../src/cluster/messages/server/report.ts';
 import { sharedDirectory } from '../../src/farm/config/directory.ts';
 import { LiveFarm } from '../../src/farm/published/live.ts';
-import { ip, makeSpaces, removeSpaces } from '../interop/namespaces.ts';
+import { ip, makeSpaces, removeNamespaces } from '../interop/namespaces.ts';
 import { command, farm, makeFarm, top } from './farm-under-test.ts';
 
 const ann = { name: 'ann', uid: 21_001 } as const;
@@ -48,13 +48,13 @@ export function setInFarm(directory: string, path: readonly string[], value: unk
 
 /** Returns the arguments of `sh` that run a line on the server as ann, in her home, with Slurm's commands of the farm. */
 export function asAnn(directory: string, line: string): readonly string[] {
-  // The directories above a checkout may be closed to others: she may pass them.
+  // Let ann traverse the checkout's parent directories, which may be private.
   const passing = '--inh-caps=+dac_read_search --ambient-caps=+dac_read_search';
   const script = `cd "$0/shared/home/ann" && PATH="$0/batch/bin:$PATH" HOME=/home/ann exec setpriv --reuid=${ann.uid} --regid=${ann.uid} --clear-groups ${passing} sh -c "$1"`;
   return ['-c', script, directory, line];
 }
 
-export const patience = { timeout: 120_000, interval: 500 } as const;
+export const timeout = { timeout: 120_000, interval: 500 } as const;
 export const bothIdle = 'n1 idle none\nn2 idle none';
 
 const ids = { n1: 1, n2: 2, n3: 3 } as const;
@@ -143,20 +143,20 @@ export class NativeQueue {
     this.nodes.set(node, { child, reporter: setInterval(() => void this.report(node, 'up'), 1000) });
   }
 
-  /** Ends a node, whose agent says goodbye. */
+  /** Shuts a node down with a final agent report. */
   async shutDown(node: NativeNode): Promise<void> {
     const { child, reporter } = this.nodes.get(node) ?? {};
     this.nodes.delete(node);
     clearInterval(reporter);
     await end(child, 'SIGKILL');
-    await shows(() => readFile(join(this.cgroup, node, 'cgroup.events'), 'utf8'), /populated 0/);
+    await waitForMatch(() => readFile(join(this.cgroup, node, 'cgroup.events'), 'utf8'), /populated 0/);
     await this.reported;
     await this.report(node, 'leaving');
   }
 
   private reported: Promise<unknown> = Promise.resolve();
 
-  /** Sends a report after those before it. A server that is not running loses it, as it would that of an agent. */
+  /** Queues a report. It is lost if the server is down, as with a real agent. */
   private report(node: NativeNode, stage: AgentReport['stage']): Promise<unknown> {
     const { block = false, ...told } = this.told[node];
     const id = ids[node];
@@ -196,7 +196,7 @@ export class NativeQueue {
     return this.root('farm doctor | grep batch');
   }
 
-  /** Returns the processor time that all nodes have used, in milliseconds. */
+  /** Returns the total CPU time of all nodes in ms. */
   cpuTime(): number {
     return new Cgroup(this.cgroup).cpuTime();
   }
@@ -205,25 +205,25 @@ export class NativeQueue {
   async start(): Promise<void> {
     this.startServer();
     for (const node of this.names) this.boot(node);
-    // Nodes have 1 MB until Slurm is told their hardware, and commands may fail while it is told.
-    await shows(() => this.root('sinfo -h -N -p all -o %m || true'), new RegExp(`^${this.names.map(() => '\\d\\d+').join('\n')}$`));
-    await shows(() => this.states(), new RegExp(`^${this.names.map((node) => `${node} idle none`).join('\n')}$`));
+    // Nodes show 1 MB until Slurm is reconfigured with their hardware, during which commands may fail.
+    await waitForMatch(() => this.root('sinfo -h -N -p all -o %m || true'), new RegExp(`^${this.names.map(() => '\\d\\d+').join('\n')}$`));
+    await waitForMatch(() => this.states(), new RegExp(`^${this.names.map((node) => `${node} idle none`).join('\n')}$`));
   }
 
   async close(): Promise<void> {
     for (const node of [...this.nodes.keys()]) await this.shutDown(node);
     await this.endServer('SIGTERM');
-    removeSpaces(['server', ...this.names].map((each) => this.space(each)));
+    removeNamespaces(['server', ...this.names].map((each) => this.space(each)));
     if (existsSync(this.cgroup)) removeCgroup(this.cgroup);
   }
 }
 
-/** Waits until a text has this form. A benchmark uses this file too, and has no `expect`. */
-async function shows(read: () => Promise<string>, form: RegExp): Promise<void> {
-  const until = Date.now() + patience.timeout;
+/** Polls until the text matches. Avoids `expect`, because a benchmark also uses this file. */
+async function waitForMatch(read: () => Promise<string>, form: RegExp): Promise<void> {
+  const until = Date.now() + timeout.timeout;
   for (let text = await read(); !form.test(text); text = await read()) {
     if (Date.now() > until) throw new Error(`expected ${form}, and got: ${text}`);
-    await delay(patience.interval);
+    await delay(timeout.interval);
   }
 }
 

@@ -24,7 +24,7 @@ export interface GivenCall {
   readonly data: Uint8Array;
   /** Position and new value of bytes. */
   readonly flips: readonly (readonly [number, number])[];
-  /** Length that is left. */
+  /** Length to truncate to. */
   readonly cut: number | undefined;
 }
 
@@ -122,14 +122,14 @@ export function callOf(given: GivenCall, handles: readonly Buffer[], xid: number
       writeOpaque(to, handle);
       for (const write of argumentsAfterHandle3[procedure] ?? []) write(to, given, other);
     } else {
-      to.put(filled(handle));
-      for (const write of argumentsAfterHandle2[procedure] ?? []) write(to, given, filled(other));
+      to.put(padHandle(handle));
+      for (const write of argumentsAfterHandle2[procedure] ?? []) write(to, given, padHandle(other));
     }
   });
 }
 
 /** Fills a handle up to 32 bytes, the length that version 2 has. */
-function filled(handle: Buffer): Buffer {
+function padHandle(handle: Buffer): Buffer {
   return Buffer.concat([handle, Buffer.alloc(32)]).subarray(0, 32);
 }
 

@@ -7,11 +7,11 @@ import type { Tree } from '../../src/tree/tree.ts';
 export const testKey = Buffer.from('a farm secret of thirty-two bytes');
 export const loopback: Ipv4 = ipv4('127.0.0.1');
 
-/** Root is root, and everybody else himself. */
-export const everything: Access = { readOnly: false, squash: 'none', anonuid: overflowId, anongid: overflowId, privileged: false };
+/** Read-write, without squashing. */
+export const fullAccess: Access = { readOnly: false, squash: 'none', anonuid: overflowId, anongid: overflowId, privileged: false };
 
 /** Exports one tree to one client; every path is mounted as a directory of the tree. */
-export function singleExport(tree: Tree, client: Ipv4 = loopback, owner = 7, access: Access = everything): NfsExports {
+export function singleExport(tree: Tree, client: Ipv4 = loopback, owner = 7, access: Access = fullAccess): NfsExports {
   return {
     mount: (from, path): ExportView | undefined => (from === client ? { owner, tree, access, within: path } : undefined),
     view: (asked, generation, from) => (asked === owner && generation === tree.generation && from === client ? { tree, access } : undefined),

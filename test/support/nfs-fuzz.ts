@@ -8,7 +8,7 @@ import { RecordReader } from '../../src/rpc/record.ts';
 import type { AttributeChange, Tree } from '../../src/tree/tree.ts';
 import { broken, callOf, type GivenCall, knownStatuses } from './nfs-calls.ts';
 import { loopback } from './nfs-farm.ts';
-import { nfsWorld, worldOwner } from './nfs-world.ts';
+import { nfsEnvironment, environmentOwner } from './nfs-fixture.ts';
 import { nfsProgram } from './nfs3-client.ts';
 import { decodeReply, type Exchange, marked } from './rpc-client.ts';
 
@@ -28,7 +28,7 @@ function randomFrom(seed: number): Random {
 
 /** accept_stat of RFC 5531: the server is at fault. */
 const systemError = 5;
-/** 32 KiB and the words around them: the most that a client of UDP asks for. */
+/** 32 KiB plus headers, the most a UDP client requests. */
 const datagramMax = 33_000;
 const handlesMax = 40;
 
@@ -89,7 +89,7 @@ function given(random: Random): GivenCall {
   };
 }
 
-/** Beside flipped bytes and an end that is missing: a word that is at the end of its range, a stretch that is there twice, another program. */
+/** Mutations besides flips and truncation: boundary values, duplicated spans, another program number. */
 function mutated(random: Random, bytes: Buffer): Buffer {
   const words = bytes.length >> 2;
   if (words === 0) return bytes;
@@ -143,29 +143,29 @@ export interface FuzzCounts {
   succeeded: number;
 }
 
-/** `calls` calls, the first of a fresh `tree`, all from `seed`. Throws at a fault, an answer that is none of the protocol, or when `check` does. */
+/** Runs `calls` seeded calls on a fresh `tree`. Throws on an internal error, an invalid reply or a failed `check`. */
 export async function fuzzRound(seed: number, calls: number, tree: Tree, check: () => void, counts: FuzzCounts): Promise<void> {
   const random = randomFrom(seed);
-  const { client, exchangeAs, answering, root, handles: codec, faults } = nfsWorld(tree);
+  const { client, exchangeAs, answering, root, handles: codec, faults } = nfsEnvironment(tree);
   const mapper = portmap({ address: loopback, mappings: mappingsOf([...answering.programs.values()], ['tcp', 'udp'], 2049), now: () => 0 });
   Object.assign(answering, { programs: new Map([...answering.programs, [portmapProgram, mapper]]) });
   const exchanges = { tcp: exchangeAs(loopback, 'tcp'), udp: exchangeAs(loopback, 'udp') };
   await client.setattr(root, { mode: 0o1777 });
   const { handle } = await client.mkdir(root, 'dir', { mode: 0o777 });
-  // Handles come from answers too, and some are nobody's.
+  // Handles also come from replies, and some are invalid.
   const handles = [
     root,
     handle ?? root,
     Buffer.alloc(24),
     Buffer.alloc(3),
-    codec.encode({ owner: worldOwner, generation: tree.generation + 1, object: tree.root }),
+    codec.encode({ owner: environmentOwner, generation: tree.generation + 1, object: tree.root }),
   ];
   for (let index = 0; index < calls; index += 1) {
     const call = given(random);
     const made = mutated(random, broken(callOf(call, handles, random(64) === 0 ? index : 1_000_000 + index), call));
     try {
       const bytes = call.transport === 'tcp' ? throughRecords(random, made) : made;
-      const verdict = bytes === undefined ? ({ kind: 'unreadable' } as const) : await judge(bytes, exchanges[call.transport], call.transport);
+      const verdict = bytes === undefined ? ({ kind: 'unreadable' } as const) : await sendAndValidate(bytes, exchanges[call.transport], call.transport);
       if (faults.length > 0) throw faults[0];
       counts[verdict.kind] += 1;
       if (verdict.kind === 'succeeded' && verdict.handle !== undefined) keep(handles, ours(verdict.handle, codec), random);
@@ -177,7 +177,7 @@ export async function fuzzRound(seed: number, calls: number, tree: Tree, check: 
 }
 
 function ours(handle: Buffer, codec: FileHandles): Buffer {
-  if (codec.decode(handle)?.owner !== worldOwner) throw new Error('a handle that is not ours');
+  if (codec.decode(handle)?.owner !== environmentOwner) throw new Error('a handle that is not ours');
   return handle;
 }
 
@@ -189,7 +189,7 @@ function keep(handles: Buffer[], handle: Buffer, random: Random): void {
 type Verdict = { readonly kind: Exclude<keyof FuzzCounts, 'succeeded'> } | { readonly kind: 'succeeded'; readonly handle: Buffer | undefined };
 
 /** Sends a message and returns its result. Throws if the protocols do not allow that result. */
-async function judge(bytes: Buffer, exchange: Exchange, transport: Transport): Promise<Verdict> {
+async function sendAndValidate(bytes: Buffer, exchange: Exchange, transport: Transport): Promise<Verdict> {
   const reply = await exchange(bytes).catch((error: unknown) => error);
   if (reply instanceof WireError) return { kind: 'unreadable' };
   if (!(reply instanceof Buffer)) throw reply;
@@ -206,7 +206,7 @@ async function judge(bytes: Buffer, exchange: Exchange, transport: Transport): P
   return { kind: 'succeeded', handle: handleIn(version, bytes.readUInt32BE(20), reply, reply.length - results.left) };
 }
 
-/** The handle in the results of what finds or makes an object. */
+/** Extracts the handle from a reply that looks up or creates an object. */
 function handleIn(version: number, procedure: number, reply: Buffer, at: number): Buffer | undefined {
   if (version === 2) return [4, 9, 14].includes(procedure) ? reply.subarray(at, at + 24) : undefined;
   if (procedure === 3) return reply.subarray(at + 4, at + 28);

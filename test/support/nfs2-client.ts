@@ -124,25 +124,25 @@ export class Nfs2Client {
   }
 
   remove(directory: Buffer, name: string) {
-    return this.tell(10, (to) => writeNameAt(to, directory, name));
+    return this.callForStatus(10, (to) => writeNameAt(to, directory, name));
   }
 
   rename(from: Buffer, name: string, to: Buffer, newName: string) {
-    return this.tell(11, (writer) => {
+    return this.callForStatus(11, (writer) => {
       writeNameAt(writer, from, name);
       writeNameAt(writer, to, newName);
     });
   }
 
   link(file: Buffer, directory: Buffer, name: string) {
-    return this.tell(12, (to) => {
+    return this.callForStatus(12, (to) => {
       to.put(file);
       writeNameAt(to, directory, name);
     });
   }
 
   symlink(directory: Buffer, name: string, target: string, change: Sattr2 = {}) {
-    return this.tell(13, (to) => {
+    return this.callForStatus(13, (to) => {
       writeNameAt(to, directory, name);
       writeString(to, target);
       writeSattr2(to, change);
@@ -150,11 +150,11 @@ export class Nfs2Client {
   }
 
   rmdir(directory: Buffer, name: string) {
-    return this.tell(15, (to) => writeNameAt(to, directory, name));
+    return this.callForStatus(15, (to) => writeNameAt(to, directory, name));
   }
 
   /** Procedures that answer with a status and nothing else. */
-  private async tell(procedure: number, args: (writer: ByteWriter) => void) {
+  private async callForStatus(procedure: number, args: (writer: ByteWriter) => void) {
     const from = await this.nfs(procedure, args);
     return { status: from.u32(), left: from.left };
   }

@@ -1,9 +1,9 @@
-// Puts a program of the test in front of the system's on PATH, and keeps the arguments of each call as a line of JSON.
+// Puts a fake program first on PATH, and records each call's arguments as a JSON line.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-export interface Stand {
+export interface FakeProgram {
   /** Value of PATH, for children that are given an environment of their own. */
   readonly path: string;
   readonly directory: string;
@@ -12,7 +12,7 @@ export interface Stand {
 }
 
 /** `body` is JavaScript with `args`, `process`, and `env`; it is run for each call. PATH is changed until `remove`. */
-export function standIn(name: string, body: string): Stand {
+export function fakeProgram(name: string, body: string): FakeProgram {
   const directory = mkdtempSync(join(tmpdir(), `farm-${name}-`));
   const log = join(directory, 'calls');
   writeFileSync(log, '');

@@ -176,7 +176,7 @@ export class PlainDirectory {
     lchownSync(this.at(path), uid, gid);
   }
 
-  /** Seconds that a double has exactly. */
+  /** Times are in seconds, exactly representable as doubles. */
   utimes(path: Path, atime: number, mtime: number): void {
     this.object(path);
     lutimesSync(this.at(path), atime, mtime);
@@ -201,7 +201,7 @@ export class PlainDirectory {
     return readlinkSync(this.at(path), { encoding: 'buffer' }).toString('latin1');
   }
 
-  /** A descriptor that outlives names. */
+  /** Opens a descriptor that survives unlinking. */
   hold(path: Path): number {
     return openSync(this.file(path), 'r+');
   }

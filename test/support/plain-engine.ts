@@ -1,10 +1,9 @@
-// A job engine without namespaces and moves: a job is a child of this process, in the place of its deputy.
-// Terminals and signals are those of the real engine.
+// A job engine without namespaces or migration: jobs are children of this process. Terminals and signals use the real engine's code.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { constants } from 'node:os';
-import { parseProcessStat, recipients } from '../../src/agent/jobs/criu/processes.ts';
-import { terminalWords } from '../../src/agent/jobs/criu/terminal.ts';
+import { parseProcessStat, signalTargets } from '../../src/agent/jobs/criu/processes.ts';
+import { terminalArgs } from '../../src/agent/jobs/criu/terminal.ts';
 import type { RunningJob } from '../../src/agent/jobs/job/types.ts';
 import type { JobSpec, Window } from '../../src/cluster/messages/job-spec.ts';
 import type { Ended } from '../../src/cluster/messages/streams.ts';
@@ -21,7 +20,7 @@ export const plainEngine = {
     const merge = spec.streams === 'merged' ? 'exec 2>&1; ' : '';
     const whole =
       spec.streams === 'terminal'
-        ? `umask ${spec.umask.toString(8)}; exec ${[...terminalWords(['sh', '-c'], spec.window), 'sh', '-c', `exec ${program}`].map(quoted).join(' ')}`
+        ? `umask ${spec.umask.toString(8)}; exec ${[...terminalArgs(['sh', '-c'], spec.window), 'sh', '-c', `exec ${program}`].map(quoted).join(' ')}`
         : `${merge}umask ${spec.umask.toString(8)}; exec ${program}`;
     const child = spawn('/bin/sh', ['-c', whole], { cwd: spec.directory, env, uid: spec.uid, gid: spec.gid, detached: true, stdio: 'pipe' });
     return plainJob(spec, child);
@@ -40,7 +39,7 @@ function plainJob(spec: JobSpec, child: ChildProcess): RunningJob {
     async signal(name) {
       const all = await tree(pid);
       const stats = (await Promise.all(all.map((each) => readFile(`/proc/${each}/stat`, 'utf8').catch(() => '')))).filter((text) => text !== '');
-      const some = name === 'SIGKILL' ? all : recipients(name, stats.map(parseProcessStat), process.pid, spec.streams === 'terminal');
+      const some = name === 'SIGKILL' ? all : signalTargets(name, stats.map(parseProcessStat), process.pid, spec.streams === 'terminal');
       for (const each of some) {
         try {
           process.kill(each, name);

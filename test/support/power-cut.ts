@@ -1,9 +1,9 @@
-// Makes the files that a disk has after a power failure, from the recorded steps of a program.
+// Reconstructs the files left after a power failure from recorded disk operations.
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 
-/** Number of a file, which has it also under another name; or the path of a directory, for its names. */
-export type Thing = number | string;
+/** A file number, stable across renames, or a directory path. */
+export type DiskObject = number | string;
 
 export type Step =
   | { readonly kind: 'write'; readonly of: number; readonly at: number; readonly bytes: Buffer }
@@ -12,8 +12,8 @@ export type Step =
   /** Gives a name to a file, or removes it. */
   | { readonly kind: 'name'; readonly of: string; readonly name: string; readonly file: number | undefined; readonly mode?: number }
   | { readonly kind: 'rename'; readonly of: string; readonly name: string; readonly to: string }
-  /** All steps of a thing before `end` are on disk; or the kernel has dropped bytes of a file, and its next sync says nothing of them (fsync(2)). */
-  | { readonly kind: 'synced' | 'lost'; readonly of: Thing; readonly end: number };
+  /** `synced`: the object's steps before `end` are durable. `lost`: the kernel dropped dirty data, which the next sync will not report (fsync(2)). */
+  | { readonly kind: 'synced' | 'lost'; readonly of: DiskObject; readonly end: number };
 
 /** Writes each file that is left after the steps `done` to `placeOf` its path. */
 export function writeAfterCut(done: readonly Step[], placeOf: (path: string) => string, random: () => number): void {
@@ -57,7 +57,7 @@ function contentsAfter(steps: readonly Step[]): ReadonlyMap<number, Buffer> {
   return contents;
 }
 
-function survivors(done: readonly Step[], of: Thing, random: () => number): readonly Step[] {
+function survivors(done: readonly Step[], of: DiskObject, random: () => number): readonly Step[] {
   const kept: Step[] = [];
   let waiting: (readonly [number, Step])[] = [];
   for (const [index, step] of done.entries()) {

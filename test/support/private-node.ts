@@ -1,21 +1,21 @@
 // Runs NFS procedures on a node's root in a process of its own, to be watched by strace; arguments choose them.
-import { atOnce } from '../../src/base/steps.ts';
+import { runToCompletion } from '../../src/base/steps.ts';
 import { FileHandles } from '../../src/nfs/handles.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
 import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
 import { client, testDisk, testImage } from '../tree/fixtures.ts';
 import { testKey } from './nfs-farm.ts';
-import { nfsWorld, worldOwner } from './nfs-world.ts';
+import { nfsEnvironment, environmentOwner } from './nfs-fixture.ts';
 
 const [directory = '', ...steps] = process.argv.slice(2);
 const base = testImage('test/000000000001', { 'etc/': '', 'etc/hosts': 'localhost' });
-const store = atOnce(PrivateStore.opening(directory, base, client));
+const store = runToCompletion(PrivateStore.opening(directory, base, client));
 const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => Date.now() }, disk: testDisk() });
-const nfs = nfsWorld(tree).client;
-const root = new FileHandles(testKey).encode({ owner: worldOwner, generation: tree.generation, object: tree.root });
+const nfs = nfsEnvironment(tree).client;
+const root = new FileHandles(testKey).encode({ owner: environmentOwner, generation: tree.generation, object: tree.root });
 
-/** Shows in the trace of system calls: no such file. */
+/** Leaves a marker in the strace output by accessing a nonexistent path. */
 function mark(text: string): void {
   try {
     process.chdir(`/mark/${text}`);

@@ -1,9 +1,9 @@
-// Records what a program writes to files below a directory, so that the disk after a power failure at any moment can be made. Lets single calls fail.
+// Records writes below a directory to simulate a power failure at any point, and injects single failures.
 
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { dirname, join } from 'node:path';
-import { type Step, type Thing, writeAfterCut } from './power-cut.ts';
+import { type Step, type DiskObject, writeAfterCut } from './power-cut.ts';
 
 export type Call = 'open' | 'write' | 'truncate' | 'sync' | 'rename' | 'close';
 
@@ -25,7 +25,7 @@ export class RecordedDisk {
   calls = { ...noCalls };
   private fault: Fault | undefined;
   private readonly top: string;
-  private readonly open = new Map<number, Thing>();
+  private readonly open = new Map<number, DiskObject>();
   private readonly names = new Map<string, number>();
   private readonly sizes = new Map<number, number>();
   private files = 0;
@@ -109,7 +109,7 @@ export class RecordedDisk {
     if (this.names.delete(path)) this.steps.push({ kind: 'name', of: dirname(path), name: path, file: undefined });
   }
 
-  /** True if a fault was ordered and has not come yet. */
+  /** True if an injected fault is still pending. */
   get isWaiting(): boolean {
     return this.fault !== undefined;
   }
@@ -200,10 +200,7 @@ export class RecordedDisk {
     });
   }
 
-  /**
-   * Makes the directory `to` as the disk is after a power failure when `count` steps were done. Of the steps of each thing that were not synced, the first few are on disk;
-   * `random` returns a number from 0 to 1 and chooses how many.
-   */
+  /** Writes to `to` the disk state after a power failure at step `count`. A prefix of each object's unsynced steps survives; `random` (0 to 1) chooses its length. */
   cut(count: number, to: string, random: () => number): void {
     writeAfterCut(this.steps.slice(0, count), (path) => join(to, path.slice(this.top.length)), random);
   }

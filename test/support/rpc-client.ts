@@ -1,9 +1,9 @@
-// An RPC client for tests and benchmarks, over TCP, over UDP, or calling the server's `answer` directly.
+// An RPC client for tests and benchmarks, over TCP, over UDP, or calling the server's `dispatchCall` directly.
 import { createSocket, type Socket as DatagramSocket } from 'node:dgram';
 import { connect, type Socket } from 'node:net';
 import type { Ipv4 } from '../../src/base/addresses.ts';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { type AnswerContext, answer, encodeAnswer, type Transport } from '../../src/rpc/program.ts';
+import { type DispatchContext, dispatchCall, encodeReplySafely, type Transport } from '../../src/rpc/program.ts';
 import { RecordReader } from '../../src/rpc/record.ts';
 import { writeOpaque, writeString } from '../../src/rpc/xdr.ts';
 
@@ -82,11 +82,11 @@ export function decodeReply(message: Buffer): DecodedReply {
 export type Exchange = (message: Buffer) => Promise<Buffer>;
 
 /** Calls the server without a network, and returns the bytes that it would send. */
-export function directExchange(answering: AnswerContext, client: Ipv4, transport: Transport = 'tcp', port = 700): Exchange {
+export function directExchange(answering: DispatchContext, client: Ipv4, transport: Transport = 'tcp', port = 700): Exchange {
   return async (message) => {
-    const reply = await answer(answering, { client, port, transport }, message);
+    const reply = await dispatchCall(answering, { client, port, transport }, message);
     const writer = new ByteWriter();
-    const tail = encodeAnswer(answering, writer, reply);
+    const tail = encodeReplySafely(answering, writer, reply);
     return Buffer.concat([writer.bytes(), tail?.bytes ?? Buffer.alloc(0)]);
   };
 }

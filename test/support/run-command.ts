@@ -1,15 +1,15 @@
-// Runs a command of farm in this process and keeps what it writes.
+// Runs a farm command in this process and captures its output.
 import { Command } from 'commander';
 import { failureText } from '../../src/cli/failure-text.ts';
 
-export interface Ran {
+export interface CommandResult {
   readonly stdout: string;
   readonly stderr: string;
   readonly status: number;
 }
 
-/** `farm -C directory ...words`, of which `command` is the only one. */
-export async function runCommand(command: Command, directory: string, words: readonly string[]): Promise<Ran> {
+/** Runs `farm -C directory ...words` with only `command` registered. */
+export async function runCommand(command: Command, directory: string, words: readonly string[]): Promise<CommandResult> {
   const said = { stdout: '', stderr: '' };
   const { stdout, stderr } = process;
   const before = { stdout: stdout.write, stderr: stderr.write, log: console.log };

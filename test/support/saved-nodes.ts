@@ -1,4 +1,4 @@
-// Boots three nodes, saves them when they are a cluster, and starts every lab of such nodes from there, until something that a boot depends on has changed.
+// Boots and saves a three-node cluster, and resumes labs from it until a boot input changes.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { parseDocument } from 'yaml';
 import { resumeLab, saveLab } from '../../src/cli/lab/save.ts';
 import type { Lab } from '../../src/lab/lab.ts';
-import { farm, labOf, makeFarm, onConsole, programsOf, sharedImages, top, until } from './farm-under-test.ts';
+import { farm, labOf, makeFarm, onConsole, programsOf, sharedImages, top, waitForNodes } from './farm-under-test.ts';
 
 export const names = ['n1', 'n2', 'n3'] as const;
 
@@ -18,8 +18,8 @@ export interface NodesOptions {
   readonly profile: Readonly<Record<string, unknown>>;
 }
 
-/** The nodes of all tests of CI, so that these boot once. */
-export const together: NodesOptions = { memoryMiB: 768, profile: { openmosix: { home_lost: 'restart' } } };
+/** Shared by all CI tests, so that the nodes boot only once. */
+export const ciNodeOptions: NodesOptions = { memoryMiB: 768, profile: { openmosix: { home_lost: 'restart' } } };
 
 /** Three nodes between which jobs can move, on a farm of their own in `.farm/<name>`. Their clocks are right. */
 export async function resumeNodes(name: string, options: NodesOptions): Promise<{ readonly lab: Lab; readonly directory: string }> {
@@ -29,7 +29,7 @@ export async function resumeNodes(name: string, options: NodesOptions): Promise<
   const { serve, supervisor } = programsOf(directory);
   const lab = await resumeLab(saved, directory, { serve: () => serve, supervisor });
   await Promise.all(names.map((each) => onConsole(lab, each, 'date -s @$(cat /sys/class/rtc/rtc0/since_epoch)')));
-  await until(directory, names, ({ stage, lastSeen = 0 }) => stage === 'up' && lastSeen > Date.now() - 10_000, 60);
+  await waitForNodes(directory, names, ({ stage, lastSeen = 0 }) => stage === 'up' && lastSeen > Date.now() - 10_000, 60);
   return { lab, directory };
 }
 
@@ -37,7 +37,7 @@ export async function resumeNodes(name: string, options: NodesOptions): Promise<
 async function savedNodes(options: NodesOptions): Promise<string> {
   const place = join(top, '.farm', 'saved-nodes', digest([JSON.stringify(options)]));
   const [saved, madeOf] = [join(place, 'lab'), join(place, 'made-of')];
-  if (existsSync(madeOf) && readFileSync(madeOf, 'utf8') === ingredients()) return saved;
+  if (existsSync(madeOf) && readFileSync(madeOf, 'utf8') === snapshotKey()) return saved;
   rmSync(place, { recursive: true, force: true });
   mkdirSync(place, { recursive: true });
   const directory = makeFarm('room');
@@ -47,7 +47,7 @@ async function savedNodes(options: NodesOptions): Promise<string> {
   } finally {
     await lab.down();
   }
-  writeFileSync(madeOf, ingredients());
+  writeFileSync(madeOf, snapshotKey());
   return saved;
 }
 
@@ -59,10 +59,10 @@ async function boot(directory: string, { memoryMiB, profile }: NodesOptions): Pr
   writeFileSync(config, String(text));
   const lab = await labOf(directory, { memoryMiB });
   try {
-    await until(directory, names, ({ stage, agent }) => stage === 'up' && agent?.counts.alive === names.length - 1, bootSeconds);
-    await until(directory, names, ({ agent }) => agent?.takesJobs === true, bootSeconds);
+    await waitForNodes(directory, names, ({ stage, agent }) => stage === 'up' && agent?.counts.alive === names.length - 1, bootSeconds);
+    await waitForNodes(directory, names, ({ agent }) => agent?.takesJobs === true, bootSeconds);
     await Promise.all(names.map((name) => onConsole(lab, name, 'true', 240)));
-    // A lab has no random addresses. One node gets them back, so that jobs move between different layouts as they do between PCs.
+    // Labs disable ASLR. Enable it on one node so that jobs migrate between different layouts, as on real PCs.
     await onConsole(lab, 'n2', 'echo 2 >/proc/sys/kernel/randomize_va_space');
     return lab;
   } catch (error) {
@@ -71,8 +71,8 @@ async function boot(directory: string, { memoryMiB, profile }: NodesOptions): Pr
   }
 }
 
-/** Names everything that saved nodes are made of: the program as it was built, its templates, the image, and QEMU. */
-function ingredients(): string {
+/** Identifies the inputs of a saved lab: build, templates, image and QEMU. */
+function snapshotKey(): string {
   const files = ['dist', 'templates', 'test/support/saved-nodes.ts'].flatMap((name) => filesIn(join(top, name)));
   const image = join(sharedImages, 'debian-13', 'current');
   return digest([

@@ -1,4 +1,4 @@
-// A person at the screen, keyboard and mouse of a lab's machine, through QEMU's monitor (docs/interop/qemu-qmp-ref).
+// Drives a lab machine's screen, keyboard and mouse through QMP (docs/interop/qemu-qmp-ref).
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -22,8 +22,8 @@ export interface Screen {
 
 /** The size that QEMU's VGA card asks for. */
 const [width, height] = [1280, 800];
-/** Pause between two keys, in milliseconds: people are no faster, and a busy machine would lose some. */
-const keyPause = 200;
+/** Human typing speed; a busy machine would drop faster keys. */
+const keyDelayMs = 200;
 
 export async function lookAt(lab: Lab, machine: string): Promise<Screen> {
   const { machines } = await lab.status();
@@ -40,7 +40,7 @@ export async function lookAt(lab: Lab, machine: string): Promise<Screen> {
   };
   const send = async (...events: readonly object[]): Promise<void> => {
     await execute('input-send-event', { events });
-    await delay(keyPause);
+    await delay(keyDelayMs);
   };
   await execute('qmp_capabilities');
   return {

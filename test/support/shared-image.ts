@@ -1,4 +1,4 @@
-// Builds the image of the boot tests before any of them begins: they run side by side, and an image has one builder.
+// Builds the shared image up front, because boot tests run concurrently and an image allows one build at a time.
 import { makeFarm } from './farm-under-test.ts';
 
 export function setup(): void {

@@ -2,12 +2,12 @@
 // Arguments: the farm's directory, and the number of jobs of each node. Each line of the input changes a node: {"node": "n1", "isSilent": true}.
 import { request } from 'node:http';
 import { createInterface } from 'node:readline';
-import { answerPower, answerServer } from '../../src/agent/jobs/server-questions.ts';
+import { servePowerRequests, serveJobRequests } from '../../src/agent/jobs/server-requests.ts';
 import { FarmError } from '../../src/base/errors.ts';
 import { silentLog } from '../../src/base/log.ts';
 import { startLink } from '../../src/cluster/link/tls-link.ts';
 import type { JobReported } from '../../src/cluster/messages/server/jobs.ts';
-import { type AgentReport, reportInterval, reportPath } from '../../src/cluster/messages/server/report.ts';
+import { type AgentReport, reportIntervalMs, reportPath } from '../../src/cluster/messages/server/report.ts';
 import { loadFarm } from '../../src/farm/config/config.ts';
 import type { Node } from '../../src/farm/config/farm.ts';
 import { readKey } from '../../src/farm/edit/key-file.ts';
@@ -78,7 +78,7 @@ async function play(node: Node): Promise<() => Promise<void>> {
   const unplayed = (): never => {
     throw new Error('simulated agents have no checkpoints and signals');
   };
-  answerServer({
+  serveJobRequests({
     ...{ link, log: silentLog, list: () => [], checkpoint: unplayed, back: unplayed, adopt: unplayed, signal: unplayed },
     why: (job) => [`job ${job} runs`, 'nothing holds it'],
     async move(job, to) {
@@ -88,9 +88,9 @@ async function play(node: Node): Promise<() => Promise<void>> {
       return to;
     },
   });
-  answerPower(link, async (program) => tell(program, { node: name }), silentLog);
+  servePowerRequests(link, async (program) => tell(program, { node: name }), silentLog);
   await report();
-  setTimeout(() => setInterval(report, reportInterval), (reportInterval * id) / nodes.length);
+  setTimeout(() => setInterval(report, reportIntervalMs), (reportIntervalMs * id) / nodes.length);
   return report;
 }
 

@@ -5,7 +5,7 @@ import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
-import { ip, makeSpaces, removeSpaces, Told } from '../interop/namespaces.ts';
+import { ip, makeSpaces, removeNamespaces, ServiceProcess } from '../interop/namespaces.ts';
 import { command, farm, top } from './farm-under-test.ts';
 import type { AgentChange } from './simulated-agents.ts';
 
@@ -22,10 +22,10 @@ export interface SimulatedRoom {
   readonly directory: string;
   /** The namespace of server and agents. Programs there may send from every address of 10.11.0.0/16. */
   readonly space: string;
-  /** The namespace at the other end of the server's cable, with the card eth0. */
+  /** The namespace at the other end of the server's link, with interface eth0. */
   readonly wire: string;
-  readonly agents: Told;
-  server: Told;
+  readonly agents: ServiceProcess;
+  server: ServiceProcess;
   change(change: AgentChange): void;
   stopServer(): Promise<void>;
   /** `program` runs in place of the command farm, with its arguments and `more`. */
@@ -46,8 +46,8 @@ export async function simulateRoom({ nodes, jobsEach, settings = '' }: RoomOptio
   ip('-n', space, 'link', 'set', 'farm0', 'up');
   ip('-n', wire, 'link', 'set', 'eth0', 'up');
   ip('-n', space, 'route', 'add', 'local', '10.11.0.0/16', 'dev', 'lo');
-  const serve = async (program = command, ...more: readonly string[]): Promise<Told> => {
-    const told = new Told(space, program, ['-C', directory, 'serve', '--only', 'dhcp,http', '--log-format', 'json', ...more]);
+  const serve = async (program = command, ...more: readonly string[]): Promise<ServiceProcess> => {
+    const told = new ServiceProcess(space, program, ['-C', directory, 'serve', '--only', 'dhcp,http', '--log-format', 'json', ...more]);
     await told.heard('serve.ready');
     return told;
   };
@@ -55,7 +55,7 @@ export async function simulateRoom({ nodes, jobsEach, settings = '' }: RoomOptio
   const outfile = join(directory, 'agents.mjs');
   const banner = { js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);" };
   await build({ entryPoints: [join(top, 'test/support/simulated-agents.ts')], outfile, bundle: true, platform: 'node', format: 'esm', banner });
-  const agents = new Told(space, outfile, [directory, String(jobsEach)]);
+  const agents = new ServiceProcess(space, outfile, [directory, String(jobsEach)]);
   await agents.heard('ready');
   const room: SimulatedRoom = {
     ...{ directory, space, wire, agents, server },
@@ -71,7 +71,7 @@ export async function simulateRoom({ nodes, jobsEach, settings = '' }: RoomOptio
     },
     async end() {
       await Promise.all([agents.end(), room.stopServer()]);
-      removeSpaces([space, wire]);
+      removeNamespaces([space, wire]);
       rmSync(directory, { recursive: true });
     },
   };

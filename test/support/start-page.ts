@@ -137,7 +137,7 @@ class Reader {
     const settings = { PATH: `${join(scratch, 'bin')}:${process.env['PATH']}`, SHELL: '/bin/sh', KERNEL_ARGS: kernelArgs, npm_config_prefix: scratch };
     const env = Object.entries({ ...settings, npm_config_prefer_offline: 'true', npm_config_audit: 'false' }).map(([name, value]) => `${name}=${value}`);
     const args = ['-C', this.cwd, ...env, 'script', '-q', '-e', '-f', '-c', `stty rows 40 columns 200; ${command}`, '/dev/null'];
-    // npm needs the server's other card, which a lab does not have.
+    // npm needs the server's uplink, which a lab lacks.
     return command.startsWith('npm ') ? spawn('env', args, { stdio: ['pipe', 'pipe', 'inherit'] }) : this.lab.spawn('env', args, ['pipe', 'pipe', 'inherit']);
   }
 }

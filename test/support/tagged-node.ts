@@ -1,7 +1,7 @@
 // Shows an image with tagged names as one node sees it, through an NFS client.
 
 import { systemClock } from '../../src/base/clock.ts';
-import { atOnce } from '../../src/base/steps.ts';
+import { runToCompletion } from '../../src/base/steps.ts';
 import type { Base } from '../../src/tree/base.ts';
 import type { ImageEntry } from '../../src/tree/image-base.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
@@ -10,22 +10,22 @@ import { PrivateStore } from '../../src/tree/private/private-store.ts';
 import type { TagClient } from '../../src/tree/tags/tags.ts';
 import type { Kind } from '../../src/tree/tree.ts';
 import { client as n7, temporaryDirectory, testDisk, testImage } from '../tree/fixtures.ts';
-import { nfsWorld } from './nfs-world.ts';
+import { nfsEnvironment } from './nfs-fixture.ts';
 
 /** A node's view of `layout`, and an NFS client that looks at it. A file's content is the version's name unless it says otherwise. */
-export function served(layout: Readonly<Record<string, string>> | Base, client: TagClient = n7, directory = temporaryDirectory()) {
+export function serveTaggedTree(layout: Readonly<Record<string, string>> | Base, client: TagClient = n7, directory = temporaryDirectory()) {
   const base = 'object' in layout ? (layout as Base) : testImage('test/1', layout as Readonly<Record<string, string>>);
-  const store = atOnce(PrivateStore.opening(directory, base, client));
+  const store = runToCompletion(PrivateStore.opening(directory, base, client));
   const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: systemClock, disk: testDisk() });
-  const world = nfsWorld(tree);
-  const nfs = world.client;
+  const environment = nfsEnvironment(tree);
+  const nfs = environment.client;
   return {
-    ...world,
+    ...environment,
     nfs,
     tree,
     store,
     /** Content of a file, target of a symlink, or the status. */
-    async get(name: string, where = world.root, as = nfs): Promise<string> {
+    async get(name: string, where = environment.root, as = nfs): Promise<string> {
       const found = await as.lookup(where, name);
       if (found.handle === undefined) return `status ${found.status}`;
       const link = await as.readlink(found.handle);
@@ -33,10 +33,10 @@ export function served(layout: Readonly<Record<string, string>> | Base, client: 
       const read = await as.read(found.handle, 0, 1000);
       return read.data?.toString() ?? `status ${read.status}`;
     },
-    async names(where = world.root): Promise<readonly string[]> {
+    async names(where = environment.root): Promise<readonly string[]> {
       return (await nfs.readdir(where)).entries.map(({ name }) => name).filter((name) => !/^\.\.?$/.test(name));
     },
-    async at(name: string, where = world.root): Promise<Buffer> {
+    async at(name: string, where = environment.root): Promise<Buffer> {
       const found = await nfs.lookup(where, name);
       if (found.handle === undefined) throw new Error(`${name}: ${found.status}`);
       return found.handle;

@@ -19,7 +19,7 @@ export interface ThreeNodes {
   onAll(line: string, seconds?: number): Promise<readonly string[]>;
   /** Returns the output of a line, byte for byte. The bytes come through /home, because a console may lose or double some of a long output. */
   printed(name: Name, line: string, seconds?: number): Promise<string>;
-  /** Ends the lab. The journals of the agents stay in /home, for whoever looks for what went wrong. */
+  /** Stops the lab. Agent journals stay in /home for debugging. */
   end(): Promise<void>;
 }
 
@@ -34,7 +34,7 @@ export interface ThreeNodesOptions {
   readonly profile?: Readonly<Record<string, unknown>>;
 }
 
-/** Ready when jobs can move. */
+/** Resolves when jobs can migrate. */
 export async function startThreeNodes(
   name: string,
   { files = () => ({}), programs = [], memoryMiB = 512, profile = {} }: ThreeNodesOptions,

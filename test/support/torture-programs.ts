@@ -1,5 +1,4 @@
-// Programs that are moved again and again and check themselves, with the output that each must print.
-// They go on until the file /home/torture/stop exists.
+// Self-checking programs for repeated migration, with their expected output. They run until /home/torture/stop exists.
 
 export interface TortureProgram {
   readonly name: string;
@@ -17,7 +16,7 @@ export interface TortureProgram {
 const stop = '/home/torture/stop';
 const files = '/root/torture';
 
-/** The generator of ISO C's example rand(): what a program computes is known beforehand. */
+/** ISO C's example rand(), which makes the output predictable. */
 function generator(seed: number): () => number {
   let x = seed;
   return () => {
@@ -196,7 +195,7 @@ export function roundsOf({ name, lines }: TortureProgram, output: string): numbe
   return all.length;
 }
 
-/** Starts all of them on n1, in the background: the number of each one's deputy in NAME.pid, how it ended in NAME.status. */
+/** Starts all programs in the background on n1, writing the deputy's pid to NAME.pid and the exit status to NAME.status. */
 export const beginScript: string = `rm -rf /home/torture; mkdir -p /home/torture && cd /home/torture || exit 1
 ${torturePrograms
   .map(({ name, command, input }) => {
@@ -209,7 +208,7 @@ for name in ${torturePrograms.map(({ name }) => name).join(' ')}; do
 done
 `;
 
-/** Carries out the plan: a line a move, the program and 1 or 2 nodes further. Into /home/torture/moves: which, from, to, status, seconds, what was said. */
+/** Executes the plan, a migration per line: program, and 1 or 2 nodes onward. Logs program, from, to, status, seconds and output to /home/torture/moves. */
 export const moveScript: string = `cd /home/torture || exit 1
 while read -r name step; do
   pid=$(cat $name.pid)

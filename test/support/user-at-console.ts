@@ -1,4 +1,4 @@
-// A person at the console of a lab's machine: types, presses keys, and reads the screen.
+// Simulates a user at a lab machine's console.
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { waitForText } from '../../src/lab/follow.ts';
@@ -10,7 +10,7 @@ export interface User {
   type(line: string): void;
   /** Presses a key, without Return. */
   press(key: string): void;
-  /** Rejects if it does not appear. A mark that is looked for must not be typed as it is: the terminal echoes. */
+  /** Rejects if the text does not appear. Do not type an awaited marker literally, since the terminal echoes it. */
   sees(text: RegExp): Promise<void>;
   leave(): void;
 }
@@ -18,8 +18,8 @@ export interface User {
 export function sitAt(lab: Pick<Lab, 'consoleLog' | 'consoleSocket'>, machine: string): User {
   const log = lab.consoleLog(machine);
   const socket = connect(lab.consoleSocket(machine));
-  socket.on('error', () => {}); // what is then not seen says so
-  socket.resume(); // QEMU logs a byte twice that its client was too slow for
+  socket.on('error', () => {}); // the wait for output reports the failure
+  socket.resume(); // QEMU logs a byte twice if its client is slow
   return {
     type: (line) => void socket.write(`${line}\r`),
     press: (key) => void socket.write(key),
@@ -31,8 +31,8 @@ export function sitAt(lab: Pick<Lab, 'consoleLog' | 'consoleSocket'>, machine: s
   };
 }
 
-/** Does on the machine what a line in /run/order says, while its console is somebody's: moves the shell there, or gives the console another size. */
-export const handsScript: string = /* sh */ `while sleep 0.5; do
+/** Executes commands from /run/order while the console is in use: migrates the shell or resizes the console. */
+export const consoleHelperScript: string = /* sh */ `while sleep 0.5; do
   [ -s /run/order ] || continue
   order=$(cat /run/order); rm /run/order
   pid=$(pgrep -fo 'mosrun -L bash')

@@ -1,4 +1,4 @@
-// A clock that a test moves: timers run in their order, and everything that one starts settles before the next.
+// A manual clock. Timers fire in order, and promises settle between them.
 import type { Timers } from '../../src/nlm/dependencies.ts';
 
 interface Due {
@@ -26,7 +26,7 @@ export class VirtualTimers implements Timers {
     };
   }
 
-  /** Lets so many ms pass. */
+  /** Advances the clock. */
   async pass(milliseconds: number): Promise<void> {
     const end = this.time + milliseconds;
     await settle();
@@ -42,7 +42,7 @@ export class VirtualTimers implements Timers {
   }
 }
 
-/** Everything that only waits for promises that are settled has happened. */
+/** Waits until pending promise callbacks have run. */
 export function settle(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

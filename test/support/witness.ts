@@ -14,7 +14,7 @@ import { type Exchange, tcpExchange } from './rpc-client.ts';
 const [command = '', farm = '', image = '', kills = '', seed = ''] = process.argv.slice(2);
 const random = seeded(Number(seed));
 const counts = { kills: 0, acknowledged: 0, unanswered: 0, whileRewriting: 0, found: 0 };
-/** Most replies before a kill. */
+/** Maximum replies before a kill. */
 const repliesMax = 800;
 
 /** The connection has ended before a reply. */
@@ -94,7 +94,7 @@ const writers = ['10.11.0.11', '10.11.0.12'].flatMap((address, node) =>
   [image, image, image, '/home'].map((path, index) => new Writer(address, path, `writer-${node}-${index}`)),
 );
 
-/** Starts the server, lets all writers `act` at once, and kills it after so many replies; or ends it in order when they are done. */
+/** Starts the server and runs all writers concurrently. Kills it after `replies` replies, or stops it cleanly when they finish. */
 async function serve(act: 'begin' | 'work' | 'verify', replies = Number.POSITIVE_INFINITY): Promise<void> {
   const started = Date.now();
   const args = [command, '-C', farm, 'serve', '--only', 'nfs', '--log-format', 'json'];

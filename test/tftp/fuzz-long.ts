@@ -5,9 +5,9 @@
 import { WireError } from '../../src/base/errors.ts';
 import { decode, encode, type TftpPacket } from '../../src/tftp/packet.ts';
 import { servedPath } from '../../src/tftp/path.ts';
-import { newReception, type Reception, receive } from '../../src/tftp/reception.ts';
-import { agree, agreeUpload } from '../../src/tftp/terms.ts';
-import { newTransfer, next, type Transfer } from '../../src/tftp/transfer.ts';
+import { newUploadState, type UploadState, stepUpload } from '../../src/tftp/upload-state.ts';
+import { negotiateDownload, negotiateUpload } from '../../src/tftp/negotiation.ts';
+import { newTransfer, stepTransfer, type Transfer } from '../../src/tftp/transfer.ts';
 import { random } from './network.ts';
 
 const total = Number(process.argv[2] ?? 1_000_000);
@@ -28,20 +28,20 @@ function datagram(): Buffer {
   return below(16) === 0 ? bytes.subarray(0, below(bytes.length)) : bytes;
 }
 
-let transfer: Transfer = newTransfer(agree([], 5000, max));
-let reception: Reception = newReception(agreeUpload([], max), 5000);
+let transfer: Transfer = newTransfer(negotiateDownload([], 5000, max));
+let reception: UploadState = newUploadState(negotiateUpload([], max), 5000);
 
 function step(packet: TftpPacket, now: number): void {
   if (packet.op === 'read' || packet.op === 'write') {
     const path = servedPath(packet.file);
     if (path !== undefined && (path.startsWith('/') || path.split('/').includes('..'))) throw new Error(`the path ${path}`);
-    transfer = next(newTransfer(agree(packet.options, below(100_000), max)), { kind: 'start' }, now).state;
-    reception = receive(newReception(agreeUpload(packet.options, max), 5000), { kind: 'start' }).state;
+    transfer = stepTransfer(newTransfer(negotiateDownload(packet.options, below(100_000), max)), { kind: 'start' }, now).state;
+    reception = stepUpload(newUploadState(negotiateUpload(packet.options, max), 5000), { kind: 'start' }).state;
   }
   const event = below(20) === 0 ? ({ kind: 'timer' } as const) : ({ kind: 'packet', packet } as const);
-  const sent = next(transfer, event, now);
-  const answered = receive(reception, below(50) === 0 ? { kind: 'stored' } : event);
-  for (const effect of sent.effects) if (effect.kind === 'blocks' && effect.to - effect.from >= transfer.terms.windowsize) throw new Error('a flood');
+  const sent = stepTransfer(transfer, event, now);
+  const answered = stepUpload(reception, below(50) === 0 ? { kind: 'stored' } : event);
+  for (const effect of sent.effects) if (effect.kind === 'blocks' && effect.to - effect.from >= transfer.settings.windowsize) throw new Error('a flood');
   if (sent.state.acked > sent.state.sent) throw new Error('more acknowledged than sent');
   if (answered.state.bytes > 5000) throw new Error('over the limit');
   if (answered.effects.filter(({ kind }) => kind === 'send').length > 1) throw new Error('two answers to one packet');

@@ -1,15 +1,15 @@
-// A virtual clock, a lossy network and a client by the book (RFC 1350, 2347, 7440), for the tests of downloads.
+// A virtual clock, a lossy network and a conforming client (RFC 1350, 2347, 7440) for download tests.
 import { wireBlock } from '../../src/tftp/block-numbers.ts';
 import { encode, type TftpPacket } from '../../src/tftp/packet.ts';
-import { blockCount, type Terms } from '../../src/tftp/terms.ts';
-import { newTransfer, next, type Transfer, type TransferEvent, type TransferOutcome } from '../../src/tftp/transfer.ts';
+import { blockCount, type DownloadOptions } from '../../src/tftp/negotiation.ts';
+import { newTransfer, stepTransfer, type Transfer, type TransferEvent, type TransferOutcome } from '../../src/tftp/transfer.ts';
 
-export interface Weather {
+export interface NetworkConditions {
   readonly seed: number;
   /** Share of packets that are lost in each direction, 0 to 1. */
   readonly loss: number;
   readonly duplicates: number;
-  /** Time of a packet on its way, in milliseconds. */
+  /** One-way latency in ms. */
   readonly delay: number;
   /** Share of `delay` that differs from packet to packet, 0 to 1: packets overtake each other. */
   readonly jitter: number;
@@ -17,8 +17,8 @@ export interface Weather {
   readonly loses?: number;
 }
 
-/** The client's way to answer; real clients differ. */
-export interface Habits {
+/** How the client acknowledges; real clients differ. */
+export interface ClientBehavior {
   /** ACKs every block that is out of order, not only the first, as EDK2 does. */
   readonly talkative: boolean;
   readonly timeout: number;
@@ -51,7 +51,7 @@ export function random(seed: number): () => number {
   };
 }
 
-export function simulate(terms: Terms, weather: Weather, habits: Habits): Result {
+export function simulate(terms: DownloadOptions, weather: NetworkConditions, habits: ClientBehavior): Result {
   const dice = random(weather.seed);
   const queue: { at: number; run: () => void }[] = [];
   let now = 0;
@@ -88,7 +88,7 @@ export function simulate(terms: Terms, weather: Weather, habits: Habits): Result
   }
 
   function server(event: TransferEvent): void {
-    const step = next(transfer, event, now);
+    const step = stepTransfer(transfer, event, now);
     transfer = step.state;
     for (const effect of step.effects) {
       if (effect.kind === 'send') {

@@ -18,13 +18,13 @@ function source(packets: number, bytes = 1472): { readonly pump: Pump; sent: num
 }
 
 describe('the pacer', () => {
-  it('lets a window go at once', () => {
+  it('sends a window at once', () => {
     const window = source(64);
     pacer().run(window.pump);
     expect(window.sent).toBe(64);
   });
 
-  it('gives way after a hundred packets, and goes on in the next turn', async () => {
+  it('yields after a hundred packets, and continues in the next turn', async () => {
     const pace = pacer();
     const flood = source(250);
     pace.run(flood.pump);
@@ -47,7 +47,7 @@ describe('the pacer', () => {
     );
   });
 
-  it('counts a packet that becomes fragments for several', () => {
+  it('counts a fragmented packet as several', () => {
     const large = source(64, 65_468);
     pacer().run(large.pump);
     expect(large.sent).toBe(7);

@@ -19,7 +19,7 @@ describe('the path in a request', () => {
     expect(servedPath(name)).toBe(path);
   });
 
-  it.each([[''], ['/'], ['.'], ['..'], ['../etc/passwd'], ['/a/../../etc/passwd'], ['a\\..\\b'], ['a/..'], ['\xff']])('%j is no path', (name) => {
+  it.each([[''], ['/'], ['.'], ['..'], ['../etc/passwd'], ['/a/../../etc/passwd'], ['a\\..\\b'], ['a/..'], ['\xff']])('%j is invalid', (name) => {
     expect(servedPath(name)).toBeUndefined();
   });
 });

@@ -3,13 +3,13 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { wireBlock } from '../../src/tftp/block-numbers.ts';
 import type { TftpPacket } from '../../src/tftp/packet.ts';
-import { isRepeat } from '../../src/tftp/server.ts';
-import { agree, blockCount } from '../../src/tftp/terms.ts';
-import { newTransfer, next, type Transfer, type TransferEvent, type TransferOutcome } from '../../src/tftp/transfer.ts';
-import { random, takeEarliest, type Weather } from './network.ts';
+import { isDuplicateRequest } from '../../src/tftp/server.ts';
+import { negotiateDownload, blockCount } from '../../src/tftp/negotiation.ts';
+import { newTransfer, stepTransfer, type Transfer, type TransferEvent, type TransferOutcome } from '../../src/tftp/transfer.ts';
+import { random, takeEarliest, type NetworkConditions } from './network.ts';
 
 /** Shortest time in which a ROM is back after a reboot, in milliseconds. */
-const booting = 2000;
+const minRebootMs = 2000;
 const timeout = 1000;
 
 interface Served {
@@ -21,20 +21,20 @@ interface Served {
   outcome?: TransferOutcome;
 }
 
-/** The transfer that each block came from which the client took, and the end of each transfer. */
-function simulate(isSinglePort: boolean, names: readonly [string, string], rebootAt: number, weather: Weather) {
-  const dice = random(weather.seed);
+/** Returns the source transfer of each accepted block, and how each transfer ended. */
+function simulate(isSinglePort: boolean, names: readonly [string, string], rebootAt: number, conditions: NetworkConditions) {
+  const dice = random(conditions.seed);
   const queue: { at: number; run: () => void }[] = [];
   const served: Served[] = [];
   let now = 0;
   const later = (after: number, run: () => void) => queue.push({ at: now + after, run });
   const carry = (run: () => void) => {
-    if (dice() < weather.loss) return;
-    later(weather.delay * (1 - weather.jitter * dice()), run);
-    if (dice() < weather.duplicates) later(weather.delay * (1 - weather.jitter * dice()), run);
+    if (dice() < conditions.loss) return;
+    later(conditions.delay * (1 - conditions.jitter * dice()), run);
+    if (dice() < conditions.duplicates) later(conditions.delay * (1 - conditions.jitter * dice()), run);
   };
-  // The client's present request, and the transfer that has answered it: its port tells, unless there is only one port.
-  let life = 0;
+  // The current request and the transfer that answered it, identified by port except in single-port mode.
+  let generation = 0;
   let isUp = true;
   let answeredBy: number | undefined;
   let askedAt = 0;
@@ -43,7 +43,7 @@ function simulate(isSinglePort: boolean, names: readonly [string, string], reboo
   const taken: number[] = [];
 
   function handle(one: Served, event: TransferEvent): void {
-    const step = next(one.transfer, event, now);
+    const step = stepTransfer(one.transfer, event, now);
     one.transfer = step.state;
     for (const effect of step.effects) {
       const sentAt = now;
@@ -66,10 +66,10 @@ function simulate(isSinglePort: boolean, names: readonly [string, string], reboo
   function asked(request: string): void {
     const before = served.at(-1);
     if (before !== undefined && before.outcome === undefined) {
-      if (isRepeat(before, request, now)) return;
+      if (isDuplicateRequest(before, request, now)) return;
       handle(before, { kind: 'gone', reason: 'the client began anew' });
     }
-    const transfer = newTransfer(agree([{ name: 'tsize', value: '0' }], request.length * 512, { blksize: 1468, windowsize: 1 }));
+    const transfer = newTransfer(negotiateDownload([{ name: 'tsize', value: '0' }], request.length * 512, { blksize: 1468, windowsize: 1 }));
     const one: Served = { id: served.length, request, transfer, heardAt: undefined, timer: 0 };
     served.push(one);
     handle(one, { kind: 'start' });
@@ -85,7 +85,7 @@ function simulate(isSinglePort: boolean, names: readonly [string, string], reboo
     });
   }
 
-  /** No packet of the client's first life is still under way: no client can tell an old OACK from the one that it waits for. */
+  /** Assumes no packet from before the reboot is in flight, since no client can recognise a stale OACK. */
   function client(from: number, packet: TftpPacket, sentAt: number): void {
     if (!isUp || isDone || sentAt < askedAt) return;
     const isOthers = !isSinglePort && answeredBy !== undefined && answeredBy !== from;
@@ -101,16 +101,16 @@ function simulate(isSinglePort: boolean, names: readonly [string, string], reboo
     }
     ack(from, expected - 1);
     const current = served.at(-1);
-    if (life === 1 && current !== undefined && expected > blockCount(current.transfer.terms)) isDone = true;
+    if (generation === 1 && current !== undefined && expected > blockCount(current.transfer.settings)) isDone = true;
   }
 
   /** The first request arrives at once, so that the old transfer offers nothing in between. */
   function request(own: number, isFirst = false): void {
-    if (own !== life || !isUp || answeredBy !== undefined) return;
+    if (own !== generation || !isUp || answeredBy !== undefined) return;
     if (isFirst) {
       askedAt = now;
-      asked(names[life] ?? '');
-    } else carry(() => asked(names[life] ?? ''));
+      asked(names[generation] ?? '');
+    } else carry(() => asked(names[generation] ?? ''));
     later(timeout, () => request(own));
   }
 
@@ -118,9 +118,9 @@ function simulate(isSinglePort: boolean, names: readonly [string, string], reboo
   later(rebootAt, () => {
     isUp = false;
   });
-  later(rebootAt + booting, () => {
+  later(rebootAt + minRebootMs, () => {
     isUp = true;
-    life = 1;
+    generation = 1;
     answeredBy = undefined;
     expected = 1;
     taken.length = 0;
@@ -139,7 +139,7 @@ describe.each([
   ['a socket for each transfer', false],
   ['a single port', true],
 ])('a client that reboots and asks from the same port, with %s,', (_, isSinglePort) => {
-  const weather = fc.record({
+  const conditions = fc.record({
     seed: fc.integer(),
     loss: fc.double({ min: 0, max: 0.2, noNaN: true }),
     duplicates: fc.double({ min: 0, max: 0.2, noNaN: true }),
@@ -150,7 +150,7 @@ describe.each([
 
   it('gets the whole file, all of it from one transfer, and the old transfer is over', () => {
     fc.assert(
-      fc.property(fc.tuple(name, name), fc.integer({ min: 0, max: 3000 }), weather, (names, rebootAt, sky) => {
+      fc.property(fc.tuple(name, name), fc.integer({ min: 0, max: 3000 }), conditions, (names, rebootAt, sky) => {
         const { isDone, taken, last, outcomes } = simulate(isSinglePort, names, rebootAt, sky);
         expect(isDone).toBe(true);
         expect(new Set(taken)).toEqual(new Set([last?.id]));

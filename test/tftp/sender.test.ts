@@ -1,17 +1,17 @@
-// Tests downloads from a disk, or behind a line of other transfers, that is slower than the wait for an ACK.
+// Tests downloads where disk reads or queueing take longer than the ACK timeout.
 import { afterEach, expect, it, vi } from 'vitest';
 import { systemClock } from '../../src/base/clock.ts';
 import { pacer } from '../../src/tftp/pacer.ts';
 import { decode, encode } from '../../src/tftp/packet.ts';
 import { Sender } from '../../src/tftp/sender.ts';
-import { agree } from '../../src/tftp/terms.ts';
+import { negotiateDownload } from '../../src/tftp/negotiation.ts';
 import type { Listener } from '../../src/tftp/transfer-socket.ts';
 
 afterEach(() => {
   vi.useRealTimers();
 });
 
-it('a window that is still being read goes out in order, though the wait for its ACK is over', async () => {
+it('a window still being read is sent in order despite an ACK timeout', async () => {
   vi.useFakeTimers();
   const sent: (number | string)[] = [];
   let listener: Listener | undefined;
@@ -21,7 +21,7 @@ it('a window that is still being read goes out in order, though the wait for its
   });
   const size = 512 * 6;
   const sender = new Sender({
-    terms: agree([{ name: 'windowsize', value: '4' }], size, { blksize: 1468, windowsize: 64 }),
+    settings: negotiateDownload([{ name: 'windowsize', value: '4' }], size, { blksize: 1468, windowsize: 64 }),
     file: { read: async (_, target) => disk.then(() => target.length), close: async () => {} },
     endpoint: {
       send: (datagram) => {

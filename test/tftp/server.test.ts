@@ -82,7 +82,7 @@ function isVirtual(bytes: Buffer): boolean {
 
 describe('the TFTP server', () => {
   const edges = [0, 1, 511, 512, 513, 1023, 1024, 1467, 1468, 1469, 2936, 65_536, 100_000];
-  it.each(edges)('sends %i bytes as they are, in every way of asking', async (size) => {
+  it.each(edges)('sends %i bytes unchanged with each set of options', async (size) => {
     await serve(async () => virtual(size));
     for (const options of [{}, { blksize: 8 }, { blksize: 1468 }, { blksize: 1468, windowsize: 4, tsize: 0 }, { blksize: 600, windowsize: 64 }]) {
       if (size > 10_000 && options.blksize === 8) continue;
@@ -92,7 +92,7 @@ describe('the TFTP server', () => {
     }
   });
 
-  it.each([-1, 0, 1])('sends 65535 blocks and %i bytes: the block number goes on from 65535 with 0', async (more) => {
+  it.each([-1, 0, 1])('sends 65535 blocks and %i bytes, wrapping the block number to 0', async (more) => {
     const size = 65_535 * 8 + more;
     await serve(async () => virtual(size));
     const { bytes } = await (await client()).fetch('file', { blksize: 8, windowsize: 16 });
@@ -124,7 +124,7 @@ describe('the TFTP server', () => {
     expect([bytes.toString(), agreed]).toEqual(['a\r\nb\r\n', { tsize: '6' }]);
   });
 
-  it('ends a size probe without a word of failure, and serves the request that follows', async () => {
+  it('logs no failure for a size probe, and serves the following request', async () => {
     await serve(async () => virtual(5000));
     const uefi = await client();
     uefi.read('ipxe.efi', { tsize: 0, blksize: 1468, windowsize: 4 });
@@ -137,7 +137,7 @@ describe('the TFTP server', () => {
     expect(events.map(({ event }) => event)).toEqual(['tftp.probe', 'tftp.done']);
   });
 
-  it('sends again what was lost, from the lost block on', async () => {
+  it('retransmits from the lost block', async () => {
     await serve(async () => virtual(512 * 6));
     const loser = await client();
     loser.read('file', { windowsize: 4 });
@@ -158,7 +158,7 @@ describe('the TFTP server', () => {
     expect(await logged('tftp.done')).toMatchObject({ retransmits: 2, window: 4 });
   });
 
-  it('sends again by itself when no answer comes', async () => {
+  it('retransmits on timeout', async () => {
     await serve(async () => virtual(10));
     const silent = await client();
     silent.read('file');
@@ -169,7 +169,7 @@ describe('the TFTP server', () => {
     expect(await logged('tftp.done')).toMatchObject({ retransmits: 1 });
   });
 
-  it('is not disturbed by others who write to a transfer', async () => {
+  it('is not disturbed by third-party packets to a transfer', async () => {
     await serve(async () => virtual(1000));
     const honest = await client();
     honest.read('file');
@@ -183,7 +183,7 @@ describe('the TFTP server', () => {
     expect(await logged('tftp.done')).toMatchObject({ retransmits: 0 });
   });
 
-  it('takes a repeated request for the same one', async () => {
+  it('recognises a duplicate request', async () => {
     await serve(async () => virtual(10));
     const nervous = await client();
     for (let count = 0; count < 5; count += 1) nervous.read('file', { tsize: 0 });
@@ -195,7 +195,7 @@ describe('the TFTP server', () => {
     expect(nervous.received).toBe(2);
   });
 
-  it('begins anew, without a word to the client, when its port asks for something else', async () => {
+  it('silently restarts when the same port requests something else', async () => {
     await serve(async (path) => virtual(path.length));
     const rebooted = await client();
     rebooted.read('long-name');
@@ -276,7 +276,7 @@ describe('the TFTP server', () => {
     for (const [at, each] of held.entries()) each.send({ op: 'error', code: 0, message: '' }, transfers[at]?.port);
   });
 
-  it('lets a transfer under way end when it closes, and takes no new one', async () => {
+  it('finishes running transfers on close, and accepts no new ones', async () => {
     await serve(async () => virtual(600), { closing: 10_000 });
     const early = await client();
     early.read('file');
@@ -290,7 +290,7 @@ describe('the TFTP server', () => {
     expect(events.map(({ event }) => event)).toEqual(['tftp.done']);
   });
 
-  it('tells a transfer that does not end in time', async () => {
+  it('notifies a client whose transfer does not finish in time', async () => {
     await serve(async () => virtual(600), { closing: 1 });
     const slow = await client();
     slow.read('file');
@@ -299,7 +299,7 @@ describe('the TFTP server', () => {
     expect((await slow.next()).packet).toEqual({ op: 'error', code: 0, message: 'The server is shutting down' });
   });
 
-  it('says who is in the way when its port is taken', async () => {
+  it('reports the conflict when its port is in use', async () => {
     const other = createSocket('udp4').bind(0, '127.0.0.1');
     await once(other, 'listening');
     const options = { address: ipv4('127.0.0.1'), port: other.address().port, source: async () => undefined, log: () => {}, clock: systemClock };

@@ -49,7 +49,7 @@ describe('with a single port', () => {
     expect([oack.port, data.port]).toEqual([port, port]);
   });
 
-  it('many clients at once get each their own file, in every way of asking', async () => {
+  it('concurrent clients each get their own file, with each set of options', async () => {
     const port = await serve();
     const all = await Promise.all(
       Array.from({ length: 12 }, async (_, at) => {
@@ -84,7 +84,7 @@ describe('with a single port', () => {
     expect([events, nervous.received]).toEqual([['tftp.done'], 2]);
   });
 
-  it('what belongs to no transfer is not answered', async () => {
+  it('stray packets get no reply', async () => {
     const port = await serve();
     const stray = await client(port);
     stray.send({ op: 'ack', block: 7 });

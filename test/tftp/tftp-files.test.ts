@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { netasciiFile, netasciiReader, toNetascii } from '../../src/tftp/netascii.ts';
 import { readAhead } from '../../src/tftp/readahead.ts';
-import { agree } from '../../src/tftp/terms.ts';
+import { negotiateDownload } from '../../src/tftp/negotiation.ts';
 import { type TftpFile, tftpBytes, tftpFileBelow } from '../../src/tftp/tftp-files.ts';
 
 const place = mkdtempSync(join(tmpdir(), 'farm-tftp-'));
@@ -63,7 +63,7 @@ describe('files below a directory', () => {
   });
 });
 
-describe('a name in other letters', () => {
+describe('a name in a different case', () => {
   mkdirSync(join(root, 'Boot', 'Fonts'), { recursive: true });
   writeFileSync(join(root, 'Boot', 'bcd'), 'hello');
   for (const name of ['twin', 'Twin']) writeFileSync(join(root, name), 'hello');
@@ -114,7 +114,7 @@ describe('netascii', () => {
     }
   });
 
-  it('gives any bytes back', () => {
+  it('round-trips arbitrary bytes', () => {
     fc.assert(
       fc.property(fc.array(fc.constantFrom(0, 10, 13, 65)), (bytes) => {
         expect([...netasciiReader()(toNetascii(Buffer.from(bytes)), true)]).toEqual(bytes);
@@ -132,7 +132,7 @@ describe('reading ahead', () => {
     const bytes = Buffer.from(Array.from({ length: 200_001 }, (_, at) => (at * 31) & 255));
     await fc.assert(
       fc.asyncProperty(fc.integer({ min: 8, max: 70_000 }), fc.integer({ min: 1, max: 64 }), async (blksize, windowsize) => {
-        const terms = agree(
+        const terms = negotiateDownload(
           [
             { name: 'blksize', value: String(blksize) },
             { name: 'windowsize', value: String(windowsize) },
@@ -162,7 +162,7 @@ describe('reading ahead', () => {
     const file = await tftpFileBelow(root, 'shrinking');
     const open = await file!.open();
     truncateSync(join(root, 'shrinking'), 10);
-    await expect(readAhead(open, agree([], 100_000, { blksize: 512, windowsize: 1 })).load(1)).rejects.toThrow('became shorter');
+    await expect(readAhead(open, negotiateDownload([], 100_000, { blksize: 512, windowsize: 1 })).load(1)).rejects.toThrow('became shorter');
     await open.close();
   });
 });

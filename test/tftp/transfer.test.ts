@@ -1,16 +1,16 @@
-// Tests the state machine of files that clients read, event by event and over a bad network.
+// Tests the download state machine, event by event and over a lossy network.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { wireBlock } from '../../src/tftp/block-numbers.ts';
 import type { TftpPacket } from '../../src/tftp/packet.ts';
-import { agree, blockCount, type Terms } from '../../src/tftp/terms.ts';
-import { newTransfer, next, type Transfer, type TransferEffect, type TransferEvent } from '../../src/tftp/transfer.ts';
+import { negotiateDownload, blockCount, type DownloadOptions } from '../../src/tftp/negotiation.ts';
+import { newTransfer, stepTransfer, type Transfer, type TransferEffect, type TransferEvent } from '../../src/tftp/transfer.ts';
 import { fuzzMilliseconds } from '../support/fuzz.ts';
 import { simulate } from './network.ts';
 
-function terms(size: number, options: Readonly<Record<string, number>> = {}): Terms {
+function terms(size: number, options: Readonly<Record<string, number>> = {}): DownloadOptions {
   const asked = Object.entries(options).map(([name, value]) => ({ name, value: String(value) }));
-  return agree(asked, size, { blksize: 65464, windowsize: 32767 });
+  return negotiateDownload(asked, size, { blksize: 65464, windowsize: 32767 });
 }
 
 const ack = (block: number): TransferEvent => ({ kind: 'packet', packet: { op: 'ack', block } });
@@ -18,10 +18,10 @@ const clientError = (code: number, message = ''): TransferEvent => ({ kind: 'pac
 const timer: TransferEvent = { kind: 'timer' };
 
 /** Runs the events one millisecond apart, and returns the effects of each in words. */
-function play(agreed: Terms, ...events: TransferEvent[]): { readonly steps: string[]; readonly state: Transfer } {
+function play(agreed: DownloadOptions, ...events: TransferEvent[]): { readonly steps: string[]; readonly state: Transfer } {
   let state = newTransfer(agreed);
   const steps = [{ kind: 'start' } as const, ...events].map((event, now) => {
-    const step = next(state, event, now);
+    const step = stepTransfer(state, event, now);
     state = step.state;
     return step.effects
       .filter((effect) => effect.kind !== 'timer')
@@ -69,11 +69,11 @@ describe('a transfer in lock step', () => {
     expect(state.retransmits).toBe(2);
   });
 
-  it('takes no notice of ACKs of blocks that were not sent', () => {
+  it('ignores ACKs of unsent blocks', () => {
     expect(play(terms(2000), ack(2), ack(9), ack(65535)).steps).toEqual(['1', '', '', '']);
   });
 
-  it('takes no notice of packets that have no place in it', () => {
+  it('ignores unexpected packets', () => {
     const stray: TftpPacket[] = [
       { op: 'data', block: 1, bytes: Buffer.alloc(0) },
       { op: 'oack', options: [] },
@@ -126,7 +126,7 @@ describe('a transfer with a window of 4', () => {
     expect(play(agreed, ack(0), ack(2), ack(2), ack(2)).steps).toEqual(['oack', '1-4', '3-6', '', '']);
   });
 
-  it('sends a flight again when its first block is missing, once', () => {
+  it('resends a window once if its first block is missing', () => {
     expect(play(agreed, ack(0), ack(4), ack(4), ack(4), timer).steps).toEqual(['oack', '1-4', '5-8', '5-8', '', 'last']);
   });
 
@@ -134,15 +134,15 @@ describe('a transfer with a window of 4', () => {
     ['the whole flight', 0, '1-4'],
     ['some of it', 2, '3-6'],
     ['nothing but the answer', 4, '5-8'],
-  ])('asks with its last block when the timer runs out, and sends what was lost: %s', (_, has, then) => {
+  ])('probes with its last block on timeout, and resends what was lost: %s', (_, has, then) => {
     expect(play(agreed, ack(0), timer, ack(has)).steps).toEqual(['oack', '1-4', 'last', then]);
   });
 
-  it('is sent whole to a client that does not answer its last block, which then may have had some of it already', () => {
+  it('resends the whole window if the probe gets no reply, even if parts had arrived', () => {
     expect(play(agreed, ack(0), timer, timer, ack(2), ack(2), timer, ack(4)).steps).toEqual(['oack', '1-4', 'last', '1-4', '', '', 'last', '5-8']);
   });
 
-  it.each([false, true])('costs one more packet for one that is lost, whichever that is (client that says so of every block out of order: %s)', (talkative) => {
+  it.each([false, true])('sends one extra packet for any single loss (client ACKs every out-of-order block: %s)', (talkative) => {
     const long = terms(512 * 400, { windowsize: 4 });
     for (const loses of [97, 98, 99, 100]) {
       const { sent } = simulate(long, { seed: 1, loss: 0, duplicates: 0, delay: 1, jitter: 0, loses }, { talkative, timeout: 5000 });
@@ -150,7 +150,7 @@ describe('a transfer with a window of 4', () => {
     }
   });
 
-  it('does not take the echoes of a repair for another loss', () => {
+  it('does not mistake duplicate ACKs after a retransmission for a new loss', () => {
     // Blocks 1 to 4 went out twice, so the client says ACK 4 once for each packet that it gets twice.
     const steps = ['oack', '1-4', 'last', '1-4', '5-8', '', '', '9-12', '9-12'];
     expect(play(agreed, ack(0), timer, timer, ack(4), ack(4), ack(4), ack(8), ack(8)).steps).toEqual(steps);
@@ -175,7 +175,7 @@ describe('the end of a transfer', () => {
   });
 
   it('quotes the client', () => {
-    const step = next(next(newTransfer(terms(2000)), { kind: 'start' }, 0).state, clientError(3, 'Disk\x1b full'), 1);
+    const step = stepTransfer(stepTransfer(newTransfer(terms(2000)), { kind: 'start' }, 0).state, clientError(3, 'Disk\x1b full'), 1);
     expect(step.effects).toEqual([{ kind: 'end', outcome: { kind: 'failed', reason: 'client: error 3, Disk? full' } }]);
   });
 
@@ -184,11 +184,11 @@ describe('the end of a transfer', () => {
   });
 
   it('comes after 90 s of silence, in bounded packets with growing gaps', () => {
-    let step = next(newTransfer(terms(100_000)), { kind: 'start' }, 0);
+    let step = stepTransfer(newTransfer(terms(100_000)), { kind: 'start' }, 0);
     const gaps: number[] = [];
     for (let guard = 0; guard < 1000 && step.state.phase !== 'ended'; guard += 1) {
       for (const effect of step.effects) if (effect.kind === 'timer') gaps.push(effect.after);
-      step = next(step.state, timer, 0);
+      step = stepTransfer(step.state, timer, 0);
     }
     expect(step.effects.map(words)).toEqual(['error', 'failed']);
     expect(gaps.slice(0, 6)).toEqual([500, 1000, 2000, 4000, 6000, 6000]);
@@ -196,50 +196,50 @@ describe('the end of a transfer', () => {
   });
 
   it('is not put off by repeated ACKs', () => {
-    let step = next(newTransfer(terms(100_000)), { kind: 'start' }, 0);
+    let step = stepTransfer(newTransfer(terms(100_000)), { kind: 'start' }, 0);
     for (let rounds = 0; rounds < 30; rounds += 1) {
-      step = next(step.state, ack(0), 0);
-      step = next(step.state, timer, 0);
+      step = stepTransfer(step.state, ack(0), 0);
+      step = stepTransfer(step.state, timer, 0);
     }
     expect(step.state.phase).toBe('ended');
   });
 });
 
-describe('the wait for an ACK', () => {
+describe('the ACK timeout', () => {
   it('adapts to the client', () => {
-    let step = next(newTransfer(terms(512 * 100)), { kind: 'start' }, 0);
-    for (let block = 1; block < 50; block += 1) step = next(step.state, ack(block), block * 3);
+    let step = stepTransfer(newTransfer(terms(512 * 100)), { kind: 'start' }, 0);
+    for (let block = 1; block < 50; block += 1) step = stepTransfer(step.state, ack(block), block * 3);
     expect(step.effects).toContainEqual({ kind: 'timer', after: 20 });
-    for (let block = 50; block < 90; block += 1) step = next(step.state, ack(block), 150 + (block - 49) * 400);
+    for (let block = 50; block < 90; block += 1) step = stepTransfer(step.state, ack(block), 150 + (block - 49) * 400);
     const waits = step.effects.flatMap((effect) => (effect.kind === 'timer' ? [effect.after] : []));
     expect(waits[0]).toBeGreaterThan(400);
   });
 
   it('learns nothing from a packet that was sent twice (Karn)', () => {
-    let step = next(newTransfer(terms(5000)), { kind: 'start' }, 0);
-    step = next(step.state, timer, 500);
-    step = next(step.state, ack(1), 501);
+    let step = stepTransfer(newTransfer(terms(5000)), { kind: 'start' }, 0);
+    step = stepTransfer(step.state, timer, 500);
+    step = stepTransfer(step.state, ack(1), 501);
     expect(step.effects).toContainEqual({ kind: 'timer', after: 1000 });
   });
 
   it('stays short before the first measurement, once the client has answered', () => {
-    let step = next(newTransfer(terms(5000, { tsize: 0 })), { kind: 'start' }, 0);
-    for (let round = 0; round < 4; round += 1) step = next(step.state, timer, 0);
-    expect(next(step.state, ack(0), 7500).effects).toContainEqual({ kind: 'timer', after: 1000 });
+    let step = stepTransfer(newTransfer(terms(5000, { tsize: 0 })), { kind: 'start' }, 0);
+    for (let round = 0; round < 4; round += 1) step = stepTransfer(step.state, timer, 0);
+    expect(stepTransfer(step.state, ack(0), 7500).effects).toContainEqual({ kind: 'timer', after: 1000 });
   });
 
-  it('is short again when a repeat was answered as quickly as usual, and stays long when it was not', () => {
-    let step = next(newTransfer(terms(512 * 100)), { kind: 'start' }, 0);
-    for (let block = 1; block < 20; block += 1) step = next(step.state, ack(block), block * 2);
-    const lost = next(next(step.state, timer, 100).state, timer, 200).state;
-    expect(next(lost, ack(20), 202).effects).toContainEqual({ kind: 'timer', after: 20 });
-    expect(next(lost, ack(20), 390).effects).toContainEqual({ kind: 'timer', after: 80 });
+  it('shrinks again only if a retransmission is answered as quickly as usual', () => {
+    let step = stepTransfer(newTransfer(terms(512 * 100)), { kind: 'start' }, 0);
+    for (let block = 1; block < 20; block += 1) step = stepTransfer(step.state, ack(block), block * 2);
+    const lost = stepTransfer(stepTransfer(step.state, timer, 100).state, timer, 200).state;
+    expect(stepTransfer(lost, ack(20), 202).effects).toContainEqual({ kind: 'timer', after: 20 });
+    expect(stepTransfer(lost, ack(20), 390).effects).toContainEqual({ kind: 'timer', after: 80 });
   });
 
   it('survives a clock that steps', () => {
-    let step = next(newTransfer(terms(5000)), { kind: 'start' }, 1_000_000);
-    step = next(step.state, ack(1), 5);
-    step = next(step.state, ack(2), 1e12);
+    let step = stepTransfer(newTransfer(terms(5000)), { kind: 'start' }, 1_000_000);
+    step = stepTransfer(step.state, ack(1), 5);
+    step = stepTransfer(step.state, ack(2), 1e12);
     expect(step.effects).toContainEqual({ kind: 'timer', after: 500 });
   });
 
@@ -248,39 +248,39 @@ describe('the wait for an ACK', () => {
     [5, 6000],
     [255, 12_000],
   ])('grows, with a client whose timeout is %i s, until it is longer than that', (timeout, longest) => {
-    let step = next(newTransfer(terms(5000, { timeout })), { kind: 'start' }, 0);
-    for (let round = 0; round < 6; round += 1) step = next(step.state, timer, 0);
+    let step = stepTransfer(newTransfer(terms(5000, { timeout })), { kind: 'start' }, 0);
+    for (let round = 0; round < 6; round += 1) step = stepTransfer(step.state, timer, 0);
     expect(step.effects).toContainEqual({ kind: 'timer', after: longest });
   });
 });
 
 describe('block numbers', () => {
-  it('go on from 65535 with 0', () => {
+  it('wrap from 65535 to 0', () => {
     expect([65534, 65535, 65536, 65537].map((block) => wireBlock(block))).toEqual([65534, 65535, 0, 1]);
   });
 
-  it('go on with 1 for a client that does not take 0', () => {
-    let step = next(newTransfer(terms(8 * 70_000, { blksize: 8 })), { kind: 'start' }, 0);
-    step = next(step.state, ack(0), 0);
-    for (let block = 1; block <= 65_535; block += 1) step = next(step.state, ack(block), block);
+  it('wrap to 1 for a client that rejects 0', () => {
+    let step = stepTransfer(newTransfer(terms(8 * 70_000, { blksize: 8 })), { kind: 'start' }, 0);
+    step = stepTransfer(step.state, ack(0), 0);
+    for (let block = 1; block <= 65_535; block += 1) step = stepTransfer(step.state, ack(block), block);
     const tried: number[] = [];
     for (let round = 0; round < 4; round += 1) {
       tried.push(wireBlock(step.state.sent, step.state.rollover));
-      step = next(next(step.state, ack(65_535), 70_000).state, timer, 70_000);
+      step = stepTransfer(stepTransfer(step.state, ack(65_535), 70_000).state, timer, 70_000);
     }
     expect(tried).toEqual([0, 0, 1, 0]);
-    step = next(step.state, ack(1), 70_000);
+    step = stepTransfer(step.state, ack(1), 70_000);
     expect([step.state.acked, step.state.rollover, wireBlock(step.state.sent, step.state.rollover)]).toEqual([65_536, 1, 2]);
-    for (let block = 65_537; block <= 70_001; block += 1) step = next(step.state, ack(block - 65_535), 70_000);
+    for (let block = 65_537; block <= 70_001; block += 1) step = stepTransfer(step.state, ack(block - 65_535), 70_000);
     expect(step.effects).toEqual([{ kind: 'end', outcome: { kind: 'done', confirmed: true } }]);
   });
 
   it('stay with 0 for a client that has lost block 65536 three times', () => {
-    let step = next(newTransfer(terms(8 * 70_000, { blksize: 8 })), { kind: 'start' }, 0);
-    step = next(step.state, ack(0), 0);
-    for (let block = 1; block <= 65_535; block += 1) step = next(step.state, ack(block), block);
-    for (let round = 0; round < 3; round += 1) step = next(step.state, timer, 70_000);
-    step = next(step.state, ack(0), 70_000);
+    let step = stepTransfer(newTransfer(terms(8 * 70_000, { blksize: 8 })), { kind: 'start' }, 0);
+    step = stepTransfer(step.state, ack(0), 0);
+    for (let block = 1; block <= 65_535; block += 1) step = stepTransfer(step.state, ack(block), block);
+    for (let round = 0; round < 3; round += 1) step = stepTransfer(step.state, timer, 70_000);
+    step = stepTransfer(step.state, ack(0), 70_000);
     expect([step.state.acked, step.state.rollover, wireBlock(step.state.sent, step.state.rollover)]).toEqual([65_536, 0, 1]);
   });
 
@@ -303,7 +303,7 @@ describe('on a bad network', () => {
   });
   const habits = fc.record({ talkative: fc.boolean(), timeout: fc.integer({ min: 300, max: 3000 }) });
 
-  it('every block arrives, once and in order, and what is sent for it is bounded', () => {
+  it('each block arrives once and in order, with bounded traffic', () => {
     fc.assert(
       fc.property(fc.nat(60), fc.integer({ min: 1, max: 16 }), fc.boolean(), weather, habits, (blocks, windowsize, withOptions, sky, client) => {
         const agreed = terms(blocks * 512 + 100, withOptions ? { windowsize, tsize: 0 } : {});
@@ -317,7 +317,7 @@ describe('on a bad network', () => {
     );
   });
 
-  it('doubled packets double nothing else', () => {
+  it('duplicate packets are not amplified', () => {
     for (const windowsize of [1, 8]) {
       const agreed = terms(512 * 1000, { windowsize });
       const result = simulate(agreed, { seed: 3, loss: 0, duplicates: 1, delay: 2, jitter: 0 }, { talkative: false, timeout: 1000 });
@@ -326,7 +326,7 @@ describe('on a bad network', () => {
     }
   });
 
-  it('any packets in any order end in no exception and in no flood', () => {
+  it('arbitrary packets cause no exception or flood', () => {
     const until = Date.now() + fuzzMilliseconds;
     const events: fc.Arbitrary<TransferEvent> = fc.oneof(
       { weight: 8, arbitrary: fc.oneof(fc.nat(20), fc.nat(65535)).map(ack) },
@@ -339,7 +339,7 @@ describe('on a bad network', () => {
         fc.property(fc.array(events, { maxLength: 60 }), fc.integer({ min: 1, max: 8 }), fc.nat(5000), (list, windowsize, size) => {
           let state = newTransfer(terms(size, { windowsize }));
           for (const [now, event] of [{ kind: 'start' } as const, ...list].entries()) {
-            const step = next(state, event, now);
+            const step = stepTransfer(state, event, now);
             state = step.state;
             for (const effect of step.effects) {
               if (effect.kind === 'blocks') expect(effect.to - effect.from).toBeLessThan(windowsize);

@@ -1,14 +1,14 @@
 // A virtual clock, a bad network and a client by the book (RFC 1350, 7440), for the tests of uploads.
 import type { TftpPacket } from '../../src/tftp/packet.ts';
-import { newReception, type ReceptionEvent, type ReceptionOutcome, receive } from '../../src/tftp/reception.ts';
-import type { UploadTerms } from '../../src/tftp/terms.ts';
-import { random, takeEarliest, type Weather } from './network.ts';
+import { newUploadState, type UploadEvent, type UploadOutcome, stepUpload } from '../../src/tftp/upload-state.ts';
+import type { NegotiatedUploadOptions } from '../../src/tftp/negotiation.ts';
+import { random, takeEarliest, type NetworkConditions } from './network.ts';
 
-/** Time that the disk takes to make a file safe, in milliseconds. */
-const storing = 20;
+/** Simulated time to sync a file. */
+const syncDelayMs = 20;
 
 export interface UploadResult {
-  readonly outcome: ReceptionOutcome;
+  readonly outcome: UploadOutcome;
   /** Numbers of the blocks that were kept, in order. */
   readonly kept: readonly number[];
   /** Number of ACKs and OACKs that the server sent, and of packets that reached it. */
@@ -18,12 +18,12 @@ export interface UploadResult {
 }
 
 /** Returns `blocks` full blocks and a short one; each begins with its own number. */
-export function simulateUpload(terms: UploadTerms, blocks: number, weather: Weather, timeout: number): UploadResult {
-  const dice = random(weather.seed);
+export function simulateUpload(terms: NegotiatedUploadOptions, blocks: number, conditions: NetworkConditions, timeout: number): UploadResult {
+  const dice = random(conditions.seed);
   const queue: { at: number; run: () => void }[] = [];
   let now = 0;
-  let reception = newReception(terms, Number.MAX_SAFE_INTEGER);
-  let outcome: ReceptionOutcome | undefined;
+  let reception = newUploadState(terms, Number.MAX_SAFE_INTEGER);
+  let outcome: UploadOutcome | undefined;
   let round = 0;
   let acks = 0;
   let heard = 0;
@@ -34,14 +34,14 @@ export function simulateUpload(terms: UploadTerms, blocks: number, weather: Weat
 
   const later = (after: number, run: () => void) => queue.push({ at: now + after, run });
   const carry = (run: () => void) => {
-    const travel = () => weather.delay * (1 - weather.jitter * dice());
-    if (dice() < weather.loss) return;
+    const travel = () => conditions.delay * (1 - conditions.jitter * dice());
+    if (dice() < conditions.loss) return;
     later(travel(), run);
-    if (dice() < weather.duplicates) later(travel(), run);
+    if (dice() < conditions.duplicates) later(travel(), run);
   };
 
-  function server(event: ReceptionEvent): void {
-    const step = receive(reception, event);
+  function server(event: UploadEvent): void {
+    const step = stepUpload(reception, event);
     reception = step.state;
     for (const effect of step.effects) {
       if (effect.kind === 'send') {
@@ -49,7 +49,7 @@ export function simulateUpload(terms: UploadTerms, blocks: number, weather: Weat
         carry(() => client(effect.packet));
       } else if (effect.kind === 'keep') {
         kept.push(effect.bytes.readUInt32BE(0));
-        if (effect.isLast) later(storing, () => server({ kind: 'stored' }));
+        if (effect.isLast) later(syncDelayMs, () => server({ kind: 'stored' }));
       } else if (effect.kind === 'timer') {
         round += 1;
         const own = round;

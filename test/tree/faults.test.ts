@@ -4,29 +4,29 @@ import { mkdirSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, vi } from 'vitest';
-import { atOnce } from '../../src/base/steps.ts';
+import { runToCompletion } from '../../src/base/steps.ts';
 import type { Tree } from '../../src/tree/tree.ts';
-import { describeFaults, repeated } from '../support/disk-faults.ts';
+import { describeFaults, retryOnce } from '../support/disk-faults.ts';
 import { changed, choose, described, found, perform, type State } from '../support/file-actions.ts';
 import { rootUser, type UnixUser } from '../support/rpc-client.ts';
-import { isRoot } from './disk/world.ts';
+import { isRoot } from './disk/fixture.ts';
 import { client as node, testDisk, testImage } from './fixtures.ts';
 
 const actionsInCourse = 20;
 
-// A shared tree closes unused files each second, which would make two runs of a course differ.
+// A shared tree closes unused files every second, which would make runs nondeterministic.
 beforeAll(() => void vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] }));
 afterAll(() => void vi.useRealTimers());
 
-/** Opens a tree; `isLater` is true after the server's restart in the middle of the course. */
+/** Opens a tree; `isLater` is true after the mid-workload restart. */
 type Open = (directory: string, isLater: boolean) => Promise<{ readonly tree: Tree; readonly close: () => Promise<void> }>;
 
 function describeTree(name: string, user: UnixUser, initial: State, open: Open): void {
   const serve = async (directory: string, isLater: boolean) => {
-    const { nfsWorld } = await import('../support/nfs-world.ts');
-    const { tree, close } = await repeated(() => open(directory, isLater));
-    const world = nfsWorld(tree);
-    return { ...world, client: world.client.as(user), close };
+    const { nfsEnvironment } = await import('../support/nfs-fixture.ts');
+    const { tree, close } = await retryOnce(() => open(directory, isLater));
+    const environment = nfsEnvironment(tree);
+    return { ...environment, client: environment.client.as(user), close };
   };
   describeFaults(name, (random) => {
     let last = initial;
@@ -71,7 +71,7 @@ describeTree('a private tree that gets a new image', rootUser, inImage, async (d
   const { PrivateStore } = await import('../../src/tree/private/private-store.ts');
   const { LayeredTree } = await import('../../src/tree/private/layered-tree.ts');
   const { OpenFiles } = await import('../../src/tree/open-files.ts');
-  const store = atOnce(PrivateStore.opening(directory, isLater ? images.later : images.first, node));
+  const store = runToCompletion(PrivateStore.opening(directory, isLater ? images.later : images.first, node));
   await store.catchUp();
   const imageFiles = new OpenFiles();
   const tree = new LayeredTree({ store, client: node, imageFiles, clock: { now: () => 0 }, disk: testDisk() });

@@ -14,7 +14,7 @@ export function temporaryDirectory(): string {
   return mkdtempSync(join(tmpdir(), 'farm-test-'));
 }
 
-/** A disk with room for everything; `reserve` bytes of it are to stay free. */
+/** A disk with ample free space, of which `reserve` bytes are reserved. */
 export function testDisk(freeBytes = 2 ** 40, reserve = 0): DiskSpace {
   return new DiskSpace(
     () => ({ totalBytes: 2 ** 41, freeBytes, totalObjects: 2 ** 30, freeObjects: 2 ** 29 }),

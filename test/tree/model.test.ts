@@ -7,16 +7,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { atOnce } from '../../src/base/steps.ts';
+import { runToCompletion } from '../../src/base/steps.ts';
 import { FileHandles } from '../../src/nfs/handles.ts';
-import { type Failure, statusNumbers } from '../../src/nfs/status.ts';
+import { type ErrorStatus, statusNumbers } from '../../src/nfs/status.ts';
 import type { Base } from '../../src/tree/base.ts';
 import { type ImageEntry, imageBase } from '../../src/tree/image-base.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
 import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
 import { testKey } from '../support/nfs-farm.ts';
-import { nfsWorld, worldOwner } from '../support/nfs-world.ts';
+import { nfsEnvironment, environmentOwner } from '../support/nfs-fixture.ts';
 import type { Fattr, Nfs3Client } from '../support/nfs3-client.ts';
 import { type Path, PlainDirectory, type PlainObject } from '../support/plain-directory.ts';
 import { client, testDisk } from './fixtures.ts';
@@ -67,7 +67,7 @@ const action = fc.oneof(
 );
 type Action = typeof action extends fc.Arbitrary<infer A> ? A : never;
 
-const errnoOf: Readonly<Record<string, Failure>> = {
+const errnoOf: Readonly<Record<string, ErrorStatus>> = {
   ENOENT: 'NOENT',
   EEXIST: 'EXIST',
   ENOTDIR: 'NOTDIR',
@@ -82,7 +82,7 @@ const errnoOf: Readonly<Record<string, Failure>> = {
 const kindNumbers = { file: 1, directory: 2, block: 3, character: 4, symlink: 5, socket: 6, fifo: 7 } as const;
 const device = [8, 300] as const;
 
-/** The image as a directory on disk, and every later version of it beside the first, numbered anew. */
+/** Creates an image version on disk, next to earlier ones and with new object numbers. */
 function makeImage(top: string, version: number): void {
   if (version > 0) {
     mkdirSync(join(top, `0-${version}`));
@@ -121,7 +121,7 @@ function scan(top: string): readonly ImageEntry[] {
   return entries;
 }
 
-class World {
+class Environment {
   private readonly top = mkdtempSync(join(scratch, 'farm-model-'));
   private readonly plain: PlainDirectory;
   private base: Base;
@@ -152,14 +152,14 @@ class World {
   }
 
   private openStore(): [PrivateStore, LayeredTree] {
-    const store = atOnce(PrivateStore.opening(join(this.top, 'state'), this.base, client));
+    const store = runToCompletion(PrivateStore.opening(join(this.top, 'state'), this.base, client));
     return [store, new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => Date.now() }, disk: testDisk() })];
   }
 
   private serve(): [Nfs3Client, Buffer] {
-    const world = nfsWorld(this.tree);
-    this.faults = world.faults;
-    return [world.client, new FileHandles(testKey).encode({ owner: worldOwner, generation: this.tree.generation, object: this.tree.root })];
+    const environment = nfsEnvironment(this.tree);
+    this.faults = environment.faults;
+    return [environment.client, new FileHandles(testKey).encode({ owner: environmentOwner, generation: this.tree.generation, object: this.tree.root })];
   }
 
   /** Restarts the server; if `clean` is false, as after a crash. */
@@ -413,7 +413,7 @@ class World {
   }
 
   private async compareContent(at: Path, handle: Buffer, size: number, used: number): Promise<void> {
-    // The ends and around what is written: a file of 5 GiB is mostly a hole, and says so.
+    // Sample the ends and the written regions, since a 5 GiB file is mostly a hole.
     for (const start of [0, 4000, 69_990, 2 ** 32, 5 * 2 ** 30, size - 10]) {
       if (start < 0 || start >= size) continue;
       const { data, count } = await this.client.read(handle, start, 5000);
@@ -476,15 +476,15 @@ describe("a node's root behaves as a plain directory", () => {
   it('a root does the same as a plain directory through random operations, restarts, crashes and new images', { timeout: 86_400_000 }, async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(action, { minLength: 1, maxLength: 60, size: 'max' }), async (actions) => {
-        const world = new World();
+        const environment = new Environment();
         try {
           for (const [index, act] of actions.entries()) {
-            await world.perform(act);
-            if (index % 8 === 7 || act.do === 'restart' || act.do === 'crash' || act.do === 'image') await world.compare();
+            await environment.perform(act);
+            if (index % 8 === 7 || act.do === 'restart' || act.do === 'crash' || act.do === 'image') await environment.compare();
           }
-          await world.compare();
+          await environment.compare();
         } finally {
-          await world.close();
+          await environment.close();
         }
       }),
       { ...bounds, seed: Number(process.env['MODEL_SEED'] ?? 3) },

@@ -2,24 +2,24 @@
 import { cpSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { atOnce } from '../../src/base/steps.ts';
-import { fieldsOf, type HandleFields, isOfTree } from '../../src/nfs/handles.ts';
+import { runToCompletion } from '../../src/base/steps.ts';
+import { handleFieldsOf, type HandleFields, isCurrentHandle } from '../../src/nfs/handles.ts';
 import { NumberedObjects } from '../../src/tree/disk/numbered-objects.ts';
 import { openDiskTree } from '../../src/tree/disk/open-disk-tree.ts';
 import { renumber } from '../../src/tree/disk/renumber.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';
 import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
-import { skipNumbers } from '../../src/tree/private/skip-numbers.ts';
+import { skipIdsAfterRestore } from '../../src/tree/private/skip-numbers.ts';
 import type { Tree } from '../../src/tree/tree.ts';
-import { isRoot } from './disk/world.ts';
+import { isRoot } from './disk/fixture.ts';
 import { client, temporaryDirectory, testDisk, testImage } from './fixtures.ts';
 
 const base = testImage('test/000000000001', { 'etc/': '' });
 const clock = { now: () => Date.now() };
 
 function openPrivate(top: string, over = base) {
-  const store = atOnce(PrivateStore.opening(join(top, 'state'), over, client));
+  const store = runToCompletion(PrivateStore.opening(join(top, 'state'), over, client));
   return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock, disk: testDisk() }), close: () => store.close() };
 }
 
@@ -29,8 +29,8 @@ function openShared(top: string) {
   return { tree, close: () => tree.close() };
 }
 
-const make = (tree: Tree, name: string) => fieldsOf(1, tree, tree.create(tree.root, name, { kind: 'file' }, {}));
-const find = (tree: Tree, name: string) => fieldsOf(1, tree, tree.lookup(tree.root, name));
+const make = (tree: Tree, name: string) => handleFieldsOf(1, tree, tree.create(tree.root, name, { kind: 'file' }, {}));
+const find = (tree: Tree, name: string) => handleFieldsOf(1, tree, tree.lookup(tree.root, name));
 
 describe.each([
   ['a private tree', openPrivate],
@@ -52,7 +52,7 @@ describe.each([
     cpSync(join(top, 'copy'), join(top, 'state'), { recursive: true });
     const { tree, close } = open(top);
     expect(make(tree, 'other').object).toBe(lost.object);
-    expect(isOfTree(lost, tree)).toBe(false);
+    expect(isCurrentHandle(lost, tree)).toBe(false);
     expect([find(tree, 'first'), find(tree, 'second')]).toEqual(before);
     await close();
   });
@@ -78,7 +78,7 @@ it('a private tree keeps its series in a rewritten journal, and after a restore'
   const third = openPrivate(top, testImage('test/000000000002', { 'lib/': '' }));
   await third.store.catchUp();
   await third.close();
-  await skipNumbers(join(top, 'state'));
+  await skipIdsAfterRestore(join(top, 'state'));
   const last = openPrivate(top);
   expect(last.tree.seriesOf(object)).toBe(series);
   await last.close();

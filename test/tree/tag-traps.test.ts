@@ -5,7 +5,7 @@ import { type ImageEntry, imageBase } from '../../src/tree/image-base.ts';
 import { TagIndex } from '../../src/tree/tags/tag-index.ts';
 import type { TagClient } from '../../src/tree/tags/tags.ts';
 import type { Kind } from '../../src/tree/tree.ts';
-import { files, imageEntry, noEntry, served } from '../support/tagged-node.ts';
+import { files, imageEntry, noEntry, serveTaggedTree } from '../support/tagged-node.ts';
 import { client as n7, temporaryDirectory, testImage } from './fixtures.ts';
 
 describe('ClusterNFS:', () => {
@@ -13,7 +13,7 @@ describe('ClusterNFS:', () => {
     const all = ['f$$UID=5$$', 'f$$GID=6$$', 'f$$IP=10.11.0.7$$', 'f$$HOST=n7$$', 'f$$CLIENT$$', 'f'];
     const as5 = { uid: 5, gid: 6, gids: [] };
     for (const [index, best] of all.entries()) {
-      const { get, root, nfs } = served(files(...all.slice(index)));
+      const { get, root, nfs } = serveTaggedTree(files(...all.slice(index)));
       expect(await get('f', root, nfs.as(as5))).toBe(best);
     }
   });
@@ -21,24 +21,24 @@ describe('ClusterNFS:', () => {
   it('a version that fits wins, even if the user may not read it', async () => {
     const mode = (path: string, bits: number): ImageEntry => ({ ...imageEntry(path, 'file'), mode: bits });
     const base = imageBase('test/modes', temporaryDirectory(), [imageEntry('.', 'directory'), mode('f', 0o644), mode('f$$HOST=n7$$', 0o600)]);
-    const { get, root, nfs } = served(base);
+    const { get, root, nfs } = serveTaggedTree(base);
     expect(await get('f', root, nfs.as({ uid: 5, gid: 5, gids: [] }))).toBe('status 13');
   });
 
   it('name$$$$ means the plain file, so a tagged symlink can point to it', async () => {
-    const { get } = served({ f$$CLIENT$$: '-> f$$$$', f: 'the plain one' });
+    const { get } = serveTaggedTree({ f$$CLIENT$$: '-> f$$$$', f: 'the plain one' });
     expect(await get('f')).toBe('-> f$$$$');
     expect(await get('f$$$$')).toBe('the plain one');
   });
 
   it('tagged names also work in paths that are mounted', async () => {
-    const { nfs, get } = served({ 'srv$$HOST=n7$$/': '', 'srv$$HOST=n7$$/data': 'mine', 'srv/': '', 'srv/data': 'common' });
+    const { nfs, get } = serveTaggedTree({ 'srv$$HOST=n7$$/': '', 'srv$$HOST=n7$$/data': 'mine', 'srv/': '', 'srv/data': 'common' });
     const mounted = await nfs.mount('/srv');
     expect(await get('data', mounted.handle)).toBe('mine');
   });
 
   it('files that a client creates are its own and hide no versions of others', async () => {
-    const { nfs, root, get } = served(files('f$$HOST=n8$$'));
+    const { nfs, root, get } = serveTaggedTree(files('f$$HOST=n8$$'));
     expect(await get('f')).toBe(noEntry);
     expect((await nfs.create(root, 'f', {}, 'guarded')).status).toBe(0);
     expect(await get('f')).toBe('');
@@ -46,19 +46,19 @@ describe('ClusterNFS:', () => {
   });
 
   it('CLIENT fits every client', async () => {
-    const { get } = served(files('f$$CLIENT$$', 'f'));
+    const { get } = serveTaggedTree(files('f$$CLIENT$$', 'f'));
     expect(await get('f')).toBe('f$$CLIENT$$');
   });
 
   it('the full host name works', async () => {
-    const { get } = served(files('f$$HOST=n7.farm.lan$$', 'f$$HOST=n7$$', 'f'));
+    const { get } = serveTaggedTree(files('f$$HOST=n7.farm.lan$$', 'f$$HOST=n7$$', 'f'));
     expect(await get('f')).toBe('f$$HOST=n7.farm.lan$$');
   });
 });
 
 describe('unfs3:', () => {
   it('file$$$$ need not exist on disk', async () => {
-    const { get } = served(files('f', 'f$$IP=10.11.0.7$$'));
+    const { get } = serveTaggedTree(files('f', 'f$$IP=10.11.0.7$$'));
     expect(await get('f$$$$')).toBe('f');
     expect(await get('g$$$$')).toBe(noEntry);
   });
@@ -66,70 +66,70 @@ describe('unfs3:', () => {
   test.each(Array.from({ length: 33 }, (_, prefix) => prefix))('a network of /%i is known, not only /8, /16 and /24', async (prefix) => {
     const mask = prefix === 0 ? 0 : (0xffff_ffff << (32 - prefix)) >>> 0;
     const dotted = [24, 16, 8, 0].map((shift) => (((0x0a0b_0007 & mask) >>> 0) >>> shift) & 255).join('.');
-    const { get } = served(files(`f$$IP=${dotted}_${prefix}$$`, 'f'));
+    const { get } = serveTaggedTree(files(`f$$IP=${dotted}_${prefix}$$`, 'f'));
     expect(await get('f')).toBe(`f$$IP=${dotted}_${prefix}$$`);
   });
 
   it('host bits of a network are ignored; of two spellings of one network the first in byte order wins', async () => {
-    expect(await served(files('f$$IP=10.11.0.200_24$$', 'f')).get('f')).toBe('f$$IP=10.11.0.200_24$$');
-    expect(await served(files('f$$IP=10.11.0.200_24$$', 'f$$IP=10.11.0.0_24$$')).get('f')).toBe('f$$IP=10.11.0.0_24$$');
+    expect(await serveTaggedTree(files('f$$IP=10.11.0.200_24$$', 'f')).get('f')).toBe('f$$IP=10.11.0.200_24$$');
+    expect(await serveTaggedTree(files('f$$IP=10.11.0.200_24$$', 'f$$IP=10.11.0.0_24$$')).get('f')).toBe('f$$IP=10.11.0.0_24$$');
   });
 
   it('a prefix above 32 makes an ordinary name', async () => {
-    const { get, names } = served(files('f$$IP=10.11.0.0_33$$', 'f'));
+    const { get, names } = serveTaggedTree(files('f$$IP=10.11.0.0_33$$', 'f'));
     expect(await get('f')).toBe('f');
     expect(await names()).toContain('f$$IP=10.11.0.0_33$$');
   });
 
   it('foobar$$HOST=n7$$ is no version of foo', async () => {
-    const { get } = served(files('foobar$$HOST=n7$$', 'foo'));
+    const { get } = serveTaggedTree(files('foobar$$HOST=n7$$', 'foo'));
     expect(await get('foo')).toBe('foo');
     expect(await get('foobar')).toBe('foobar$$HOST=n7$$');
   });
 
-  it('byte order is no rank: /24 beats /16 beats /8', async () => {
+  it('specificity, not byte order: /24 beats /16 beats /8', async () => {
     const all = ['f$$IP=10.11.0.0_24$$', 'f$$IP=10.11.0.0_16$$', 'f$$IP=10.0.0.0_8$$'];
-    for (const [index, best] of all.entries()) expect(await served(files(...all.slice(index), 'f')).get('f')).toBe(best);
+    for (const [index, best] of all.entries()) expect(await serveTaggedTree(files(...all.slice(index), 'f')).get('f')).toBe(best);
   });
 
-  it('byte order is no rank: the exact name beats a wildcard, a longer wildcard a shorter one', async () => {
+  it('specificity, not byte order: an exact name beats a wildcard, a longer wildcard a shorter one', async () => {
     const all = ['f$$HOST=n7$$', 'f$$HOST=n7*$$', 'f$$HOST=n*$$'];
-    for (const [index, best] of all.entries()) expect(await served(files(...all.slice(index), 'f')).get('f')).toBe(best);
+    for (const [index, best] of all.entries()) expect(await serveTaggedTree(files(...all.slice(index), 'f')).get('f')).toBe(best);
   });
 
   it('a client needs no reverse name, because no name service is asked', async () => {
     const nameless: TagClient = { ...n7, host: '', fqdn: '' };
-    const { get } = served(files('f$$HOST=n7$$', 'f$$HOST=n*$$', 'f'), nameless);
+    const { get } = serveTaggedTree(files('f$$HOST=n7$$', 'f$$HOST=n*$$', 'f'), nameless);
     expect(await get('f')).toBe('f');
   });
 
   it('a rule of a directory does not count for another one whose name begins alike', async () => {
-    const { get, at } = served({ 'root/': '', 'root/$$ALWAYS=IP$$': '', 'root/f': 'f', 'root2/': '', 'root2/f': 'f' });
+    const { get, at } = serveTaggedTree({ 'root/': '', 'root/$$ALWAYS=IP$$': '', 'root/f': 'f', 'root2/': '', 'root2/f': 'f' });
     expect(await get('f', await at('root'))).toBe(noEntry);
     expect(await get('f', await at('root2'))).toBe('f');
   });
 
   it('the short name, the full name and any case of them match', async () => {
     for (const name of ['n7', 'N7', 'n7.farm.lan', 'N7.Farm.LAN', 'n7.*', '*.FARM.lan']) {
-      expect(await served(files(`f$$HOST=${name}$$`, 'f')).get('f')).toBe(`f$$HOST=${name}$$`);
+      expect(await serveTaggedTree(files(`f$$HOST=${name}$$`, 'f')).get('f')).toBe(`f$$HOST=${name}$$`);
     }
   });
 
   it('ALWAYS hides the plain file, also in listings', async () => {
-    const { get, names } = served(files('f$$ALWAYS=IP$$', 'f', 'g$$ALWAYS=CLIENT$$', 'g$$CLIENT$$', 'g', 'h'));
+    const { get, names } = serveTaggedTree(files('f$$ALWAYS=IP$$', 'f', 'g$$ALWAYS=CLIENT$$', 'g$$CLIENT$$', 'g', 'h'));
     expect([await get('f'), await get('g'), await get('h')]).toEqual([noEntry, 'g$$CLIENT$$', 'h']);
     expect(await get('f$$$$')).toBe('f');
     expect(await names()).toEqual(['g', 'h']);
   });
 
   it('ALWAYS for a directory hides all its plain files, but not the versions', async () => {
-    const { get, names } = served(files('$$ALWAYS=CLIENT$$', 'f', 'g', 'g$$IP=10.11.0.7$$', 'h$$CLIENT$$'));
+    const { get, names } = serveTaggedTree(files('$$ALWAYS=CLIENT$$', 'f', 'g', 'g$$IP=10.11.0.7$$', 'h$$CLIENT$$'));
     expect([await get('f'), await get('g'), await get('h')]).toEqual([noEntry, 'g$$IP=10.11.0.7$$', 'h$$CLIENT$$']);
     expect(await names()).toEqual(['g', 'h']);
   });
 
   it('CREATE opens the version that fits', async () => {
-    const { nfs, root, get } = served(files('f$$HOST=n7$$', 'f'));
+    const { nfs, root, get } = serveTaggedTree(files('f$$HOST=n7$$', 'f'));
     expect((await nfs.create(root, 'f', {}, 'unchecked')).status).toBe(0);
     expect(await get('f')).toBe('f$$HOST=n7$$');
     expect((await nfs.create(root, 'f', {}, 'guarded')).status).toBe(17);
@@ -138,13 +138,13 @@ describe('unfs3:', () => {
   it('every kind of object can be tagged', async () => {
     const kinds: readonly Kind[] = ['file', 'directory', 'symlink', 'block', 'character', 'fifo', 'socket'];
     const entries = [imageEntry('.', 'directory'), ...kinds.flatMap((kind) => [imageEntry(`${kind}$$HOST=n7$$`, kind), imageEntry(kind, 'file')])];
-    const { tree, names } = served(imageBase('test/kinds', temporaryDirectory(), entries));
+    const { tree, names } = serveTaggedTree(imageBase('test/kinds', temporaryDirectory(), entries));
     for (const kind of kinds) expect(tree.attributes(tree.lookup(tree.root, kind)).kind).toBe(kind);
     expect((await names()).toSorted()).toEqual(kinds.toSorted());
   });
 
   it('listings of both kinds show plain names only, with the attributes of the version', async () => {
-    const { nfs, root, names } = served(files('a', 'f', 'f$$HOST=n7$$', 'g$$HOST=n8$$', '$$CREATE=IP$$', 'h$$CREATE=CLIENT$$'));
+    const { nfs, root, names } = serveTaggedTree(files('a', 'f', 'f$$HOST=n7$$', 'g$$HOST=n8$$', '$$CREATE=IP$$', 'h$$CREATE=CLIENT$$'));
     expect(await names()).toEqual(['a', 'f']);
     const plus = await nfs.readdirplus(root);
     const own = plus.entries.find(({ name }) => name === 'f');
@@ -153,12 +153,12 @@ describe('unfs3:', () => {
   });
 
   it('a version of another client cannot be opened by its stored name', async () => {
-    const { get } = served(files('key$$HOST=n8$$', 'key'));
+    const { get } = serveTaggedTree(files('key$$HOST=n8$$', 'key'));
     for (const name of ['key$$HOST=n8$$', 'key$$HOST=n8$$$$$$']) expect(await get(name)).toBe(noEntry);
   });
 
   it('REMOVE, RMDIR and both names of RENAME are translated', async () => {
-    const { nfs, root, get, names } = served({ ...files('f$$HOST=n7$$', 'f', 'g$$HOST=n7$$', 'g'), 'd$$HOST=n7$$/': '', 'd$$HOST=n8$$/': '' });
+    const { nfs, root, get, names } = serveTaggedTree({ ...files('f$$HOST=n7$$', 'f', 'g$$HOST=n7$$', 'g'), 'd$$HOST=n7$$/': '', 'd$$HOST=n8$$/': '' });
     expect((await nfs.remove(root, 'f')).status).toBe(0);
     expect(await get('f')).toBe(noEntry); // not the plain one: to the node, f is gone
     expect((await nfs.rmdir(root, 'd')).status).toBe(0);
@@ -169,7 +169,7 @@ describe('unfs3:', () => {
   });
 
   it('MKDIR, SYMLINK, MKNOD and LINK can create a name of which only other clients have versions', async () => {
-    const { nfs, root, at, names } = served(files('a$$HOST=n8$$', 'b$$HOST=n8$$', 'c$$HOST=n8$$', 'd$$HOST=n8$$', 'e'));
+    const { nfs, root, at, names } = serveTaggedTree(files('a$$HOST=n8$$', 'b$$HOST=n8$$', 'c$$HOST=n8$$', 'd$$HOST=n8$$', 'e'));
     expect((await nfs.mkdir(root, 'a')).status).toBe(0);
     expect((await nfs.symlink(root, 'b', 'x')).status).toBe(0);
     expect((await nfs.mknod(root, 'c', 7)).status).toBe(0);
@@ -185,8 +185,8 @@ describe('unfs3:', () => {
     expect([after?.mtime, after?.ctime]).not.toEqual([before?.mtime, before?.ctime]);
   });
 
-  it('the longest name is that of the client, not counting the tag', async () => {
-    const { nfs, root } = served(files('$$CREATE=IP$$'));
+  it('the name length limit excludes the tag', async () => {
+    const { nfs, root } = serveTaggedTree(files('$$CREATE=IP$$'));
     expect((await nfs.create(root, 'x'.repeat(255))).status).toBe(0);
     expect((await nfs.create(root, 'x'.repeat(256))).status).toBe(63);
   });
@@ -194,7 +194,7 @@ describe('unfs3:', () => {
 
 describe('the limits of both:', () => {
   it('a version needs no plain file', async () => {
-    const { get, names } = served(files('f$$IP=10.11.0.7$$', 'g$$IP=10.11.0.8$$'));
+    const { get, names } = serveTaggedTree(files('f$$IP=10.11.0.7$$', 'g$$IP=10.11.0.8$$'));
     expect([await get('f'), await get('g')]).toEqual(['f$$IP=10.11.0.7$$', noEntry]);
     expect(await names()).toEqual(['f']);
   });
@@ -202,13 +202,13 @@ describe('the limits of both:', () => {
   it('tagged names work in a directory that may not be read', async () => {
     const closed: ImageEntry = { ...imageEntry('d', 'directory'), mode: 0o311 };
     const entries = [imageEntry('.', 'directory'), closed, { ...imageEntry('d/f$$HOST=n7$$', 'symlink'), target: 'mine' }];
-    const { nfs, root, get, at } = served(imageBase('test/closed', temporaryDirectory(), entries));
+    const { nfs, root, get, at } = serveTaggedTree(imageBase('test/closed', temporaryDirectory(), entries));
     expect(await get('f', await at('d'), nfs.as({ uid: 5, gid: 5, gids: [] }))).toBe('-> mine');
     expect(root).toBeDefined();
   });
 
   it('a handle outlives a rename into another directory', async () => {
-    const { nfs, root, at } = served({ ...files('f$$HOST=n7$$'), 'd/': '' });
+    const { nfs, root, at } = serveTaggedTree({ ...files('f$$HOST=n7$$'), 'd/': '' });
     const handle = await at('f');
     expect((await nfs.rename(root, 'f', await at('d'), 'g')).status).toBe(0);
     expect((await nfs.read(handle, 0, 100)).data?.toString()).toBe('f$$HOST=n7$$');

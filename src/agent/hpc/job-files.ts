@@ -1,5 +1,4 @@
-// The directories /hpc/jobs/PID, of jobs that have their home here, and /hpc/remote/PID, of guests.
-// openMosix had the files of /hpc/jobs/PID in /proc/PID. Source: docs/reference/openmosix.md 4.5 and 4.6.
+// /hpc/jobs/PID for this home node's jobs (/proc/PID in openMosix) and /hpc/remote/PID for guests. See docs/reference/openmosix.md 4.5 and 4.6.
 import type { LiveDirectory, LiveFile, LiveObject } from '../../tree/live-tree.ts';
 import { TreeError } from '../../tree/tree.ts';
 
@@ -9,17 +8,17 @@ export interface HpcJob {
   readonly pid: number;
   readonly uid: number;
   readonly command: string;
-  /** Id of the node on which the job runs; this node's id if the job is at home. */
+  /** The node on which the job runs, even if it is this one. */
   readonly node: number;
   readonly atHome: boolean;
   readonly moves: number;
   readonly locked: boolean;
   readonly goingTo: number | undefined;
-  /** Number of processors that the job could use. */
+  /** Demand in CPUs. */
   readonly cpu: number;
-  /** Memory of the job, in bytes. */
+  /** In bytes. */
   readonly memory: number;
-  /** Processor time that the job has used, in milliseconds. */
+  /** CPU time in milliseconds. */
   readonly used: number;
   readonly obstacles: readonly { readonly code: string; readonly message: string; readonly remedy: string }[];
   readonly holds: readonly string[];
@@ -28,13 +27,13 @@ export interface HpcJob {
   readonly asked: string;
   /** Lines about the job's checkpoints; empty for a job without checkpoints. */
   readonly saved: readonly string[];
-  /** True for a plain process, which becomes a job when it is to move. */
+  /** True for a plain process, which is adopted when it migrates. */
   readonly isPlain?: boolean;
 }
 
 /** A job of another home that runs here. */
 export interface HpcGuest {
-  /** Process id of the job's first process on this node. */
+  /** Local pid of the job's init. */
   readonly pid: number;
   readonly home: number;
   /** Process id of the job's deputy on its home node. */
@@ -42,16 +41,16 @@ export interface HpcGuest {
   readonly uid: number;
   readonly gid: number;
   readonly command: string;
-  /** Memory of the job, in bytes. */
+  /** In bytes. */
   readonly memory: number;
-  /** Processor time that the job has used, in milliseconds. */
+  /** CPU time in milliseconds. */
   readonly used: number;
   readonly moves: number;
 }
 
 export interface JobSource {
   readonly jobs: () => readonly HpcJob[];
-  /** Describes a plain process as a job; undefined if there is none with this pid, or if this node adopts none. */
+  /** Describes a plain process as a job; undefined if it does not exist or adoption is off. */
   readonly plain: (pid: number) => HpcJob | undefined;
   readonly guests: () => readonly HpcGuest[];
   /** Moves a job: `place` is a node, 0 for the job's home, or -1 for the balancer's choice. @throws FarmError */
@@ -62,22 +61,22 @@ export interface JobSource {
 }
 
 const pageBytes = 4096;
-/** Unit in which proc(5) counts processor time (USER_HZ), in milliseconds. */
-const tick = 10;
+/** The CPU time unit of proc(5) (USER_HZ). */
+const tickMs = 10;
 
 /** Handles a write to a file: runs `act` with the text. An exception becomes the writer's errno. */
-export type Taking = (name: string, text: string, act: (text: string) => void) => void;
+export type WriteHandler = (name: string, text: string, act: (text: string) => void) => void;
 
-export function jobsDirectory(source: JobSource, take: Taking): LiveDirectory {
+export function jobsDirectory(source: JobSource, handleWrite: WriteHandler): LiveDirectory {
   const file = (pid: number, read: (job: HpcJob) => string): LiveFile => ({ kind: 'file', read: () => `${read(findJob(source, pid))}\n` });
-  return numbered(
+  return pidDirectory(
     () => source.jobs(),
     source.plain,
     ({ pid, uid }) => {
       const goto = (name: string): LiveFile => ({
         ...file(pid, ({ asked }) => asked),
         owner: uid,
-        write: (text) => take(`jobs/${pid}/${name}`, text, (place) => source.send(pid, place)),
+        write: (text) => handleWrite(`jobs/${pid}/${name}`, text, (place) => source.send(pid, place)),
       });
       return {
         where: file(pid, ({ atHome, node }) => (atHome ? '0' : String(node))),
@@ -95,28 +94,28 @@ export function jobsDirectory(source: JobSource, take: Taking): LiveDirectory {
         lock: {
           ...file(pid, ({ locked }) => (locked ? '1' : '0')),
           owner: uid,
-          write: (text) => take(`jobs/${pid}/lock`, text, (word) => source.lock(pid, word.trim() !== '0')),
+          write: (text) => handleWrite(`jobs/${pid}/lock`, text, (word) => source.lock(pid, word.trim() !== '0')),
         },
       };
     },
   );
 }
 
-export function guestsDirectory(source: JobSource, take: Taking): LiveDirectory {
+export function guestsDirectory(source: JobSource, handleWrite: WriteHandler): LiveDirectory {
   const file = (pid: number, read: (guest: HpcGuest) => string): LiveFile => ({ kind: 'file', read: () => `${read(findGuest(source, pid))}\n` });
-  return numbered(
+  return pidDirectory(
     () => source.guests(),
     () => undefined,
     ({ pid }) => {
       const goto = (name: string): LiveFile => ({
         ...file(pid, () => ''),
-        write: (text) => take(`remote/${pid}/${name}`, text, (place) => source.sendGuest(pid, place)),
+        write: (text) => handleWrite(`remote/${pid}/${name}`, text, (place) => source.sendGuest(pid, place)),
       });
       return {
         from: file(pid, ({ home }) => String(home)),
         identity: file(pid, ({ deputy, uid, gid, command }) => `pid=${deputy} uid=${uid} gid=${gid} comm=${command}`),
         statm: file(pid, ({ memory }) => String(Math.ceil(memory / pageBytes))),
-        stats: file(pid, ({ used, moves }) => `utime=${Math.round(used / tick)} nmigs=${moves}`),
+        stats: file(pid, ({ used, moves }) => `utime=${Math.round(used / tickMs)} nmigs=${moves}`),
         goto: goto('goto'),
         migrate: goto('migrate'),
       };
@@ -136,8 +135,8 @@ function findGuest(source: JobSource, pid: number): HpcGuest {
   return guest;
 }
 
-/** Returns a directory with one subdirectory for each item of `list`, named by its process id. `unlisted` finds further items, which no listing shows. */
-function numbered<Item extends { readonly pid: number }>(
+/** Returns a directory with a subdirectory per pid in `list`. `unlisted` resolves entries hidden from listings. */
+function pidDirectory<Item extends { readonly pid: number }>(
   list: () => readonly Item[],
   unlisted: (pid: number) => Item | undefined,
   files: (item: Item) => Readonly<Record<string, LiveObject>>,

@@ -1,18 +1,18 @@
 // The directories /hpc/nodes/N: one file for each value of a node. Source: docs/reference/openmosix.md 4.3.
-import { isThere, statusBits, utilizability } from '../../cluster/status-bits.ts';
+import { isPresumedUp, statusBits, utilizability } from '../../cluster/status-bits.ts';
 import type { LiveFile, LiveObject } from '../../tree/live-tree.ts';
 import type { HpcNode } from './source.ts';
 
-/** Unit of the files mem, rmem and tmem, in bytes: openMosix's page, whatever size the kernel's own page has. */
+/** Unit of mem, rmem and tmem: openMosix's page size, regardless of the kernel's. */
 const pageBytes = 4096;
 
 /** Content of a file whose node cannot be reached: -ENETUNREACH, as scripts for openMosix expect. */
 const unreachable = -101;
 
 const pages = (bytes: number): number => Math.floor(bytes / pageBytes);
-const measured = (number: (node: HpcNode) => number) => (node: HpcNode) => String(isThere(node.status) ? Math.round(number(node)) : unreachable);
+const measured = (number: (node: HpcNode) => number) => (node: HpcNode) => String(isPresumedUp(node.status) ? Math.round(number(node)) : unreachable);
 
-/** The files of a node by name, each with a function that returns the text without its newline. The first eight are openMosix's. */
+/** Formatters by file name, without the trailing newline. The first eight are openMosix's. */
 const texts: Readonly<Record<string, (node: HpcNode) => string>> = {
   cpus: measured(({ cpus }) => cpus),
   load: measured(({ load }) => load),
@@ -20,7 +20,7 @@ const texts: Readonly<Record<string, (node: HpcNode) => string>> = {
   rmem: measured(({ memory }) => pages(memory.free)),
   tmem: measured(({ memory }) => pages(memory.total)),
   speed: measured(({ speed }) => speed),
-  // `status` is never a negative errno: -101 & 2 is 2, so scripts would take a dead node for one that is up.
+  // Never a negative errno: -101 & 2 is 2, which scripts would read as "up".
   status: (node) => String(statusBits(node)),
   util: measured(utilizability),
   // The following files are farm's own.

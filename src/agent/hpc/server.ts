@@ -21,8 +21,8 @@ const defaultHpcPort = 4661;
 const loopback: Ipv4 = ipv4('127.0.0.1');
 const exportPath = '/hpc';
 
-/** Generation of the tree in file handles. It is the same at every start, so a mount survives a restart of the agent. Another layout needs the next number. */
-const layout = 1;
+/** Constant across restarts, so that file handles and the mount stay valid. Increment when the layout changes. */
+const layoutGeneration = 1;
 const owner = 1;
 
 interface HpcOptions {
@@ -31,7 +31,7 @@ interface HpcOptions {
   readonly port?: number | undefined;
   /** Mount point; if absent, /hpc is served but not mounted. Mounting needs root. */
   readonly mountPoint?: string;
-  /** Secret of this farm that never changes; the key that signs file handles is derived from it. */
+  /** The farm's permanent secret, from which the file handle key is derived. */
   readonly key: Buffer;
   readonly clock?: Clock;
   /** Accepts calls from source ports below 1024 only, as the kernel uses. Tests with other clients set it to false. Default true. */
@@ -49,12 +49,12 @@ export interface HpcService extends Service {
  */
 export async function startHpc(source: HpcSource, options: HpcOptions): Promise<HpcService> {
   const { log, mountPoint, clock = systemClock } = options;
-  const tree = new LiveTree(hpcDirectory(source, log, clock), layout, clock);
+  const tree = new LiveTree(hpcDirectory(source, log, clock), layoutGeneration, clock);
   const exports: NfsExports = {
-    // Directories below /hpc can be mounted too, because libnfs mounts the directory of the file that it wants.
+    // Allow mounting subdirectories, because libnfs mounts the parent of the file it opens.
     mount: (client, path) =>
       client === loopback && `${path}/`.startsWith(`${exportPath}/`) ? { owner, tree, access: openAccess, within: path.slice(exportPath.length) } : undefined,
-    view: (asked, generation, client) => (asked === owner && generation === layout && client === loopback ? { tree, access: openAccess } : undefined),
+    view: (handleOwner, generation, client) => (handleOwner === owner && generation === layoutGeneration && client === loopback ? { tree, access: openAccess } : undefined),
     paths: () => [exportPath],
   };
   const nfs = await startRpcServer({
@@ -75,7 +75,7 @@ export async function startHpc(source: HpcSource, options: HpcOptions): Promise<
     ...nfs,
     tree,
     async close() {
-      // Unmounting comes first, while the NFS server still answers the kernel.
+      // Unmount while the NFS server can still reply.
       await mount?.end();
       await nfs.close();
     },

@@ -1,4 +1,4 @@
-// The values that /hpc shows and the orders that it takes. Source: docs/reference/openmosix.md 4.
+// The values and commands exposed by /hpc. See docs/reference/openmosix.md 4.
 
 import type { AdminFlags } from '../../cluster/entry.ts';
 import type { JobSource } from './job-files.ts';
@@ -8,7 +8,7 @@ export interface HpcNode {
   readonly name: string;
   readonly address: string;
   readonly status: 'up' | 'suspect' | 'down' | 'left' | 'unknown';
-  /** openMosix load units: 100 = one standard processor fully used by one process. */
+  /** openMosix load units: 100 = one process fully using a standard CPU. */
   readonly load: number;
   readonly speed: number;
   readonly cpus: number;
@@ -20,7 +20,7 @@ export interface HpcNode {
     readonly swapTotal: number;
     readonly swapFree: number;
   };
-  /** Traffic of network and disks, in bytes a second. */
+  /** Network and disk throughput, in bytes per second. */
   readonly rates: {
     readonly networkIn: number;
     readonly networkOut: number;
@@ -29,7 +29,7 @@ export interface HpcNode {
   };
   /** Pressure stall information of the kernel, "some avg10", in percent. */
   readonly pressure: { readonly cpu: number; readonly memory: number; readonly io: number };
-  /** Use of all processors together, from 0 to 1. */
+  /** Overall CPU utilization, 0 to 1. */
   readonly utilization: number;
   readonly flags: AdminFlags;
   readonly guests: number;
@@ -40,7 +40,7 @@ export interface HpcNode {
 
 export interface HpcSource extends JobSource {
   readonly self: () => HpcNode;
-  /** Returns all nodes, this one included, in ascending order of their ids. */
+  /** Returns all nodes, including this one, sorted by id. */
   readonly nodes: () => readonly HpcNode[];
   readonly gateways: () => number;
   /** Sets a flag, which survives reboots and is sent to the cluster at once. */
@@ -54,8 +54,8 @@ export interface HpcSource extends JobSource {
   readonly clearMap: () => void;
   /** Sends all guest jobs away, and accepts none until `noblock`. @throws FarmError `migration.absent` if this node cannot migrate jobs */
   readonly expel: () => void;
-  /** Brings home all jobs that have their home here, and lets none leave until `nolstay`. @throws FarmError `migration.absent` */
+  /** Recalls this home node's jobs and keeps them here until `nolstay`. @throws FarmError `migration.absent` */
   readonly bring: () => void;
-  /** Returns the number of jobs that have their home here and run elsewhere. */
+  /** Counts this home node's remote jobs. */
   readonly abroad: () => number;
 }

@@ -1,4 +1,4 @@
-// Answers what /hpc shows of jobs, guests and plain processes, and passes on what is written there.
+// Implements the /hpc reads and writes for jobs, guests and plain processes.
 
 import { FarmError } from '../../base/errors.ts';
 import type { JobId } from '../../cluster/job-id.ts';
@@ -6,23 +6,23 @@ import type { HpcGuest } from '../hpc/job-files.ts';
 import type { MigrationSource } from '../hpc-source.ts';
 import type { Adoptions } from './adoption/adoptions.ts';
 import type { Balancer } from './balancing/balancing.ts';
-import type { Following } from './home/following.ts';
+import type { JobTracker } from './home/job-tracker.ts';
 import type { HomeTable } from './home/home-table.ts';
-import { placeOf } from './home/requests.ts';
+import { parseMigrationTarget } from './home/requests.ts';
 import type { Hosting } from './job/hosting.ts';
 import { commandOf, hpcJob } from './job-listing.ts';
 
-export interface Parts {
+export interface MigrationParts {
   readonly table: HomeTable;
-  readonly following: Following;
+  readonly following: JobTracker;
   readonly hosting: Hosting;
   readonly balancer: Balancer;
   readonly adoptions: Adoptions | undefined;
 }
 
-export function sourceOf(self: number, { table, following, hosting, balancer, adoptions }: Parts): MigrationSource {
+export function createMigrationSource(self: number, { table, following, hosting, balancer, adoptions }: MigrationParts): MigrationSource {
   const idOf = (pid: number): JobId | undefined => [...table.jobs.values()].find(({ spec }) => spec.deputy === pid)?.spec.id;
-  const plainOnes = (pid: number): Adoptions => {
+  const adoptionsFor = (pid: number): Adoptions => {
     if (adoptions?.describe(pid) === undefined) throw new FarmError('job.unknown', `job ${pid} has ended`);
     return adoptions;
   };
@@ -40,25 +40,25 @@ export function sourceOf(self: number, { table, following, hosting, balancer, ad
       return process && { ...process, thinks: balancer.thinks() };
     },
     send(pid, place) {
-      const [id, to] = [idOf(pid), placeOf(place, self)];
+      const [id, to] = [idOf(pid), parseMigrationTarget(place, self)];
       if (id !== undefined) following.request(id, to);
       else if (to !== self)
-        plainOnes(pid)
+        adoptionsFor(pid)
           .adopt(pid)
           .then(
-            (made) => table.jobs.has(made) && following.request(made, to),
-            () => {}, // the file `goto` of the process has the reason
+            (adoptedId) => table.jobs.has(adoptedId) && following.request(adoptedId, to),
+            () => {}, // reported in the process's `goto` file
           );
     },
     lock(pid, locked) {
       const id = idOf(pid);
-      if (id === undefined) plainOnes(pid).lock(pid, locked);
+      if (id === undefined) adoptionsFor(pid).lock(pid, locked);
       else following.lock(id, locked);
     },
     sendGuest(pid, place) {
       const guest = [...hosting.jobs.values()].find(({ job }) => job.pid === pid);
       if (guest === undefined) throw new FarmError('job.unknown', `guest ${pid} has gone`);
-      balancer.send(guest, placeOf(place, guest.job.spec.home));
+      balancer.send(guest, parseMigrationTarget(place, guest.job.spec.home));
     },
   };
 }

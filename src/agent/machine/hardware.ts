@@ -1,4 +1,4 @@
-// Counts this machine's sockets, cores and threads, and names the features of its processor: proc_cpuinfo(5).
+// Reads this machine's CPU topology and features from proc_cpuinfo(5).
 import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import type { Hardware } from '../../cluster/messages/server/facts.ts';
@@ -9,25 +9,25 @@ const vendors: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Flags that programs are commonly compiled for. */
-const askedFlags: readonly string[] = ['sse4_2', 'avx', 'avx2', 'fma', 'avx512f'];
+const reportedFlags: readonly string[] = ['sse4_2', 'avx', 'avx2', 'fma', 'avx512f'];
 
 export function ownHardware(): Hardware {
   return hardwareOf(readFileSync('/proc/cpuinfo', 'utf8'), totalmem());
 }
 
-/** Counts are rounded down if the cores differ, as in processors where only some cores have two threads: a queue must not be promised too much. */
+/** Rounds down on hybrid CPUs, where only some cores have two threads, so that the batch queue does not overcommit. */
 export function hardwareOf(cpuinfo: string, memoryBytes: number): Hardware {
-  const processors = cpuinfo.split('\n\n').filter((text) => /^processor\s*:/m.test(text));
+  const cpus = cpuinfo.split('\n\n').filter((text) => /^processor\s*:/m.test(text));
   const value = (text: string, key: string): string | undefined => new RegExp(`^${key}\\s*: (.*)$`, 'm').exec(text)?.[1];
-  const sockets = new Set(processors.map((text) => value(text, 'physical id'))).size;
-  const cores = new Set(processors.map((text, index) => `${value(text, 'physical id')} ${value(text, 'core id') ?? index}`)).size;
+  const sockets = new Set(cpus.map((text) => value(text, 'physical id'))).size;
+  const cores = new Set(cpus.map((text, index) => `${value(text, 'physical id')} ${value(text, 'core id') ?? index}`)).size;
   const vendor = vendors.get(value(cpuinfo, 'vendor_id') ?? '');
   const flags = value(cpuinfo, 'flags')?.split(' ') ?? [];
   return {
     sockets,
     cores: Math.floor(cores / sockets),
-    threads: Math.floor(processors.length / cores),
+    threads: Math.floor(cpus.length / cores),
     memoryMiB: Math.floor(memoryBytes / 2 ** 20),
-    features: [...(vendor === undefined ? [] : [vendor]), ...askedFlags.filter((flag) => flags.includes(flag))],
+    features: [...(vendor === undefined ? [] : [vendor]), ...reportedFlags.filter((flag) => flags.includes(flag))],
   };
 }

@@ -1,38 +1,36 @@
-// Tells whether somebody sits at this machine: a key was pressed, the mouse has moved, or a person has logged in, some minutes ago at most.
-// Only the kind of an event is looked at, never its key: Documentation/input/input.rst.
+// Detects a user at this machine by recent keyboard, mouse or login activity. Reads only event types, never key codes. See Documentation/input/input.rst.
 import { closeSync, constants, existsSync, openSync, readdirSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
-import type { PeopleFirst } from '../settings/openmosix-config.ts';
-import { loggedIn } from './people.ts';
+import type { UserPriorityRule } from '../settings/openmosix-config.ts';
+import { loggedInUids } from './logged-in-users.ts';
 
 /** struct input_event on 64-bit machines: two numbers for the time, then the type. */
-const [eventBytes, typeAt] = [24, 16];
-/** EV_KEY and EV_REL. A touchpad sends a key with each touch; sensors and sockets for headphones send other types. */
-const fromHands: readonly number[] = [1, 2];
-/** Events that are read at a time: more than the kernel keeps for a keyboard. */
-const eventsMax = 1024;
+const [eventBytes, typeOffset] = [24, 16];
+/** EV_KEY and EV_REL. Touchpads send EV_KEY on touch; sensors and headphone jacks send other types. */
+const userEventTypes: readonly number[] = [1, 2];
+/** Per read; more than the kernel buffers for a keyboard. */
+const maxEvents = 1024;
 
 export interface PresenceOptions {
-  /** Returns the milliseconds of a clock that does not step. */
+  /** Monotonic time in milliseconds. */
   readonly now: () => number;
   /** Returns the local time. Default: that of the system. */
   readonly date?: () => Date;
   /** Default: /dev/input. */
   readonly devices?: string;
-  /** Returns the users who are logged in. */
   readonly people?: () => readonly number[];
 }
 
 export interface Presence {
-  /** Looks at keyboards, mice and logins, and returns true if guests have to give way now. To be called about once a second. */
-  look(): boolean;
+  /** Returns true if guests must yield now. Call about once a second. */
+  poll(): boolean;
   close(): void;
 }
 
-export function watchPresence(rule: PeopleFirst, { now, date = () => new Date(), devices = '/dev/input', people = loggedIn }: PresenceOptions): Presence {
+export function watchPresence(rule: UserPriorityRule, { now, date = () => new Date(), devices = '/dev/input', people = loggedInUids }: PresenceOptions): Presence {
   const open = new Map<string, number>();
-  const events = Buffer.alloc(eventBytes * eventsMax);
+  const events = Buffer.alloc(eventBytes * maxEvents);
   let before = people();
   let lastAt = Number.NEGATIVE_INFINITY;
 
@@ -41,9 +39,9 @@ export function watchPresence(rule: PeopleFirst, { now, date = () => new Date(),
       const fd = open.get(name) ?? openSync(join(devices, name), constants.O_RDONLY | constants.O_NONBLOCK);
       open.set(name, fd);
       const length = readSync(fd, events);
-      const types = Array.from({ length: Math.floor(length / eventBytes) }, (_, index) => events.readUInt16LE(index * eventBytes + typeAt));
+      const types = Array.from({ length: Math.floor(length / eventBytes) }, (_, index) => events.readUInt16LE(index * eventBytes + typeOffset));
       events.fill(0, 0, length);
-      return types.some((type) => fromHands.includes(type));
+      return types.some((type) => userEventTypes.includes(type));
     } catch (error) {
       if (['ENODEV', 'ENOENT', 'ENXIO'].includes(systemCode(error) ?? '')) forget(name);
       else if (systemCode(error) !== 'EAGAIN') throw error;
@@ -58,7 +56,7 @@ export function watchPresence(rule: PeopleFirst, { now, date = () => new Date(),
   }
 
   return {
-    look() {
+    poll() {
       const names = existsSync(devices) ? readdirSync(devices).filter((name) => name.startsWith('event')) : [];
       const isUsed = [...new Set([...names, ...open.keys()])].map(wasUsed).includes(true);
       const users = people();
@@ -72,8 +70,8 @@ export function watchPresence(rule: PeopleFirst, { now, date = () => new Date(),
   };
 }
 
-/** Hours whose end lies before their beginning go over midnight. */
-function isWithin(hours: PeopleFirst['hours'], date: Date): boolean {
+/** A range that ends before it starts spans midnight. */
+function isWithin(hours: UserPriorityRule['hours'], date: Date): boolean {
   if (hours === undefined) return true;
   const minute = date.getHours() * 60 + date.getMinutes();
   return hours.from <= hours.to ? minute >= hours.from && minute < hours.to : minute >= hours.from || minute < hours.to;

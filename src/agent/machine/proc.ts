@@ -1,13 +1,13 @@
-// Reads the texts of proc(5) about this machine as numbers.
+// Parses system statistics from proc(5).
 import { FarmError } from '../../base/errors.ts';
 
 export interface CpuTimes {
-  /** Clock ticks that all processors together have worked since the machine started. */
+  /** Busy clock ticks of all CPUs since boot. */
   readonly busy: number;
   readonly total: number;
-  /** Processors online. */
+  /** CPUs online. */
   readonly cpus: number;
-  /** Processes that run or could run at this moment; the process that reads this is among them. */
+  /** Runnable processes, including the reader. */
   readonly running: number;
 }
 
@@ -19,21 +19,18 @@ export interface MemorySizes {
   readonly swapFree: number;
 }
 
-/** Reads /proc/stat. Time that a hypervisor gave to others counts as work: a process was there to do it. */
+/** Parses /proc/stat. Steal time counts as busy, since a process was ready to run. */
 export function parseStat(text: string): CpuTimes {
   const [, numbers = ''] = /^cpu +(.*)$/m.exec(text) ?? [];
   const ticks = numbers.split(' ').map(Number).slice(0, 8); // the fields after these, guest time, are part of user time
-  if (ticks.length < 4 || ticks.some((tick) => !Number.isFinite(tick))) throw foreign('/proc/stat', text);
+  if (ticks.length < 4 || ticks.some((tick) => !Number.isFinite(tick))) throw formatError('/proc/stat', text);
   const total = ticks.reduce((sum, tick) => sum + tick, 0);
   const [, , , idle = 0, waiting = 0] = ticks;
   const cpus = Math.max(1, text.match(/^cpu\d+ /gm)?.length ?? 0);
   return { busy: total - idle - waiting, total, cpus, running: Number(/^procs_running (\d+)/m.exec(text)?.[1] ?? 0) };
 }
 
-/**
- * Returns the milliseconds that processes have waited for a processor, from /proc/schedstat (Documentation/scheduler/sched-stats.rst: the eighth number of
- * each processor, in nanoseconds).
- */
+/** Returns the total run queue wait in milliseconds: the eighth field per CPU in /proc/schedstat, in nanoseconds (Documentation/scheduler/sched-stats.rst). */
 export function parseSchedstat(text: string): number {
   let waited = 0;
   for (const [, numbers = ''] of text.matchAll(/^cpu\d+ (.*)$/gm)) waited += Number(numbers.split(' ')[7] ?? 0);
@@ -42,13 +39,13 @@ export function parseSchedstat(text: string): number {
 
 /** Reads /proc/meminfo, which counts in KiB. */
 export function parseMemory(text: string): MemorySizes {
-  const of = (name: string) => first(new RegExp(`^${name}: +(\\d+) kB$`, 'm'), text, '/proc/meminfo') * 1024;
+  const of = (name: string) => matchNumber(new RegExp(`^${name}: +(\\d+) kB$`, 'm'), text, '/proc/meminfo') * 1024;
   const total = of('MemTotal');
   const swapTotal = of('SwapTotal');
   return { total, free: Math.min(total, of('MemAvailable')), swapTotal, swapFree: Math.min(swapTotal, of('SwapFree')) };
 }
 
-/** Returns the bytes that all network cards have received and sent, from /proc/net/dev; the loopback is no card. */
+/** Sums the byte counters of /proc/net/dev, except for loopback. */
 export function parseNetwork(text: string): { readonly received: number; readonly sent: number } {
   let [received, sent] = [0, 0];
   for (const [, name = '', numbers = ''] of text.matchAll(/^ *([^\s:]+): *(.*)$/gm)) {
@@ -60,7 +57,7 @@ export function parseNetwork(text: string): { readonly received: number; readonl
   return { received, sent };
 }
 
-/** Names of whole disks. Partitions, and the devices that lie on disks (dm, md, loop), would count twice. */
+/** Whole disks only. Partitions and stacked devices (dm, md, loop) would count twice. */
 const disk = /^(?:[svh]d[a-z]+|xvd[a-z]+|nvme\d+n\d+|mmcblk\d+)$/;
 const sectorBytes = 512;
 
@@ -86,12 +83,12 @@ export function parseStalled(text: string): number {
   return Number(/^some .* total=(\d+)$/m.exec(text)?.[1] ?? 0) / 1000;
 }
 
-/** Returns the processor time in a cgroup's cpu.stat, in milliseconds. */
+/** Returns the CPU time in a cgroup's cpu.stat, in milliseconds. */
 export function parseCpuTime(text: string): number {
   return Number(/^usage_usec (\d+)$/m.exec(text)?.[1] ?? 0) / 1000;
 }
 
-/** Returns the process' cgroup of the second version from /proc/PID/cgroup; undefined for the root cgroup. */
+/** Returns the cgroup v2 path in /proc/PID/cgroup; undefined for the root. */
 export function parseOwnGroup(text: string): string | undefined {
   const group = /^0::(\/.+)$/m.exec(text)?.[1];
   return group?.includes('..') === true ? undefined : group;
@@ -99,21 +96,21 @@ export function parseOwnGroup(text: string): string | undefined {
 
 /** Returns the seconds since the kernel started, from /proc/uptime. */
 export function parseUptime(text: string): number {
-  return first(/^(\d+\.\d+) /, text, '/proc/uptime');
+  return matchNumber(/^(\d+\.\d+) /, text, '/proc/uptime');
 }
 
-/** Returns the name and number of the processors, from /proc/cpuinfo: a measured speed holds for this hardware. */
+/** Returns CPU model and count, identifying the hardware that a measured speed applies to. */
 export function parseHardware(text: string): string {
   const [, model = 'unknown'] = /^model name\s*: *(.*)$/m.exec(text) ?? [];
   return `${model} x ${Math.max(1, text.match(/^processor\s*:/gm)?.length ?? 0)}`;
 }
 
-function first(pattern: RegExp, text: string, source: string): number {
+function matchNumber(pattern: RegExp, text: string, source: string): number {
   const [, digits] = pattern.exec(text) ?? [];
-  if (digits === undefined) throw foreign(source, text);
+  if (digits === undefined) throw formatError(source, text);
   return Number(digits);
 }
 
-function foreign(source: string, text: string): FarmError {
-  return new FarmError('proc.format', `${source} is not as Linux writes it: "${text.slice(0, 80)}"`);
+function formatError(source: string, text: string): FarmError {
+  return new FarmError('proc.format', `${source} has an unexpected format: "${text.slice(0, 80)}"`);
 }

@@ -1,7 +1,7 @@
-// Measures this machine once a round, by the differences between two readings of proc(5), for the node's entry in gossip.
+// Samples proc(5) once a round and derives this node's gossip entry from the deltas.
 import { readFileSync } from 'node:fs';
 import type { Measures } from '../../cluster/entry.ts';
-import { loadUnits, noLoad, type SmoothedLoad, smooth, usableMemory } from '../../cluster/load.ts';
+import { loadUnits, noLoad, type SmoothedLoad, smoothLoad, usableMemory } from '../../cluster/load.ts';
 import {
   type CpuTimes,
   type MemorySizes,
@@ -14,46 +14,42 @@ import {
   parseStat,
   parseUptime,
 } from './proc.ts';
-import { ownShare, readKernelFile, type Share } from './share.ts';
+import { ownCpuUsage, readKernelFile, type CgroupCpuUsage } from './cpu-usage.ts';
 
-/** All values that are read at one moment. */
-export interface Look {
-  /** Time of the reading, in milliseconds of a clock that does not step back. */
+export interface ProcReading {
+  /** Monotonic time in milliseconds. */
   readonly at: number;
   readonly cpu: CpuTimes;
-  /** Milliseconds that processes have waited for a processor; undefined where the kernel does not count them (no CONFIG_SCHED_INFO). */
+  /** Run queue wait in milliseconds; undefined without CONFIG_SCHED_INFO. */
   readonly waited: number | undefined;
   readonly memory: MemorySizes;
   readonly network: { readonly received: number; readonly sent: number };
   readonly disk: { readonly read: number; readonly written: number };
   readonly pressure: Measures['pressure'];
-  /** Processor time of the agent. */
-  readonly own: Share;
+  /** The agent's CPU time. */
+  readonly own: CgroupCpuUsage;
 }
 
-/** The work of one interval, as averages. */
-export interface Work {
-  /** Programs that wanted a processor. */
+/** Averages over one interval. */
+export interface CpuActivity {
+  /** Running or waiting tasks. */
   readonly runnable: number;
-  /** Processors that worked. */
+  /** Busy CPUs. */
   readonly working: number;
-  /** The agent's part, with all programs that it has started: processors that worked for it, and programs that waited for one. */
+  /** CPUs used and tasks waiting for the agent and its children. */
   readonly agent: { readonly working: number; readonly waiting: number };
 }
 
 export interface Sampler {
   readonly cpus: () => number;
-  /** Returns the work of the last interval, not smoothed. */
-  readonly work: () => Work;
-  /** Reads the machine again and returns what happened since the last reading; `speed` goes into the entry. */
+  /** Returns the last interval's activity, unsmoothed. */
+  readonly work: () => CpuActivity;
+  /** Returns the metrics since the last sample. `speed` scales the load. */
   readonly sample: (now: number, speed: number) => Measures;
 }
 
-/**
- * Returns how many processes wanted to run, on average between two readings: the processors that worked and, where the kernel counts it, the processes that
- * waited for one. Where the kernel does not, the number of processes that could run at this moment counts if it is larger, without this process.
- */
-export function runnable(before: Look, now: Look): number {
+/** Returns the average number of runnable tasks: busy CPUs plus waiting tasks. Without schedstat, uses the current run queue length, excluding this process, if that is larger. */
+export function runnable(before: ProcReading, now: ProcReading): number {
   const ticks = now.cpu.total - before.cpu.total;
   const working = ticks > 0 ? (now.cpu.cpus * (now.cpu.busy - before.cpu.busy)) / ticks : 0;
   if (now.waited === undefined || before.waited === undefined) return Math.max(working, now.cpu.running - 1);
@@ -61,8 +57,8 @@ export function runnable(before: Look, now: Look): number {
   return working + (elapsed > 0 ? Math.max(0, now.waited - before.waited) / elapsed : 0);
 }
 
-/** Returns what happened between two readings. `upper` is the smoothed number of runnable processes. */
-export function measure(before: Look, now: Look, upper: number, speed: number): Measures {
+/** Computes the metrics between two readings. `upper`: smoothed number of runnable tasks. */
+export function measure(before: ProcReading, now: ProcReading, upper: number, speed: number): Measures {
   const seconds = (now.at - before.at) / 1000;
   const rate = (from: number, to: number) => (seconds > 0 ? Math.max(0, (to - from) / seconds) : 0);
   const ticks = now.cpu.total - before.cpu.total;
@@ -82,17 +78,17 @@ export function measure(before: Look, now: Look, upper: number, speed: number): 
 }
 
 export function openSampler(now: number): Sampler {
-  let last = look(now);
+  let last = takeReading(now);
   let load: SmoothedLoad = noLoad;
-  let work: Work = { runnable: 0, working: 0, agent: { working: 0, waiting: 0 } };
+  let work: CpuActivity = { runnable: 0, working: 0, agent: { working: 0, waiting: 0 } };
   return {
     cpus: () => last.cpu.cpus,
     work: () => work,
     sample(at, speed) {
       const before = last;
-      last = look(at);
+      last = takeReading(at);
       const wanted = runnable(before, last);
-      load = smooth(load, wanted);
+      load = smoothLoad(load, wanted);
       const measures = measure(before, last, load.upper, speed);
       const elapsed = Math.max(1, last.at - before.at);
       const agent = { working: (last.own.used - before.own.used) / elapsed, waiting: (last.own.waited - before.own.waited) / elapsed };
@@ -102,8 +98,8 @@ export function openSampler(now: number): Sampler {
   };
 }
 
-/** Reads the machine: a dozen files of kernel memory, none of which waits for a disk or the network. */
-function look(at: number): Look {
+/** Synchronous, since none of these files blocks on I/O. */
+function takeReading(at: number): ProcReading {
   const waited = readKernelFile('/proc/schedstat');
   const pressure = (what: string) => parsePressure(readKernelFile(`/proc/pressure/${what}`) ?? '');
   return {
@@ -114,7 +110,7 @@ function look(at: number): Look {
     network: parseNetwork(readKernelFile('/proc/net/dev') ?? ''),
     disk: parseDisks(readKernelFile('/proc/diskstats') ?? ''),
     pressure: { cpu: pressure('cpu'), memory: pressure('memory'), io: pressure('io') },
-    own: ownShare(),
+    own: ownCpuUsage(),
   };
 }
 

@@ -1,17 +1,13 @@
 // Measures the speed of this machine's processors when the agent first starts, and a few times more. docs/jobs/cluster.md.
 import type { Log } from '../../base/log.ts';
-import type { AgentState } from '../settings/kept-state.ts';
+import type { AgentState } from '../settings/persistent-state.ts';
 import { hardware } from './sample.ts';
 import { measureSpeed } from './yardstick.ts';
 
-/**
- * Milliseconds after the start at which the speed is measured again. A measurement can only be too low: the time that a hypervisor gives to another machine
- * looks like processor time of this one, and the first deflate of all reads its code over the network. While many nodes boot together, the result can be
- * twenty times too low, and no job would ever come here.
- */
-const again: readonly number[] = [2000, 5000, 10_000, 20_000, 40_000, 80_000];
-/** Factor by which a new measurement has to be better; smaller differences are noise. */
-const better = 1.05;
+/** Measurements err only on the low side: steal time looks like CPU time, and the first deflate loads its code over NFS. During a mass boot the result can be twenty times too low, which would keep all jobs away. */
+const remeasureAfterMs: readonly number[] = [2000, 5000, 10_000, 20_000, 40_000, 80_000];
+/** Smaller factors are noise. */
+const minImprovement = 1.05;
 
 interface Options {
   readonly state: AgentState;
@@ -21,27 +17,24 @@ interface Options {
   readonly after?: (milliseconds: number, run: () => void) => () => void;
 }
 
-/**
- * Measures the speed if that was never done, or on other processors; a speed that an administrator has set stays. Returns a function that cancels the later
- * measurements.
- */
+/** Measures at once if this CPU's speed is unknown. Never overrides an administrator's value. Returns a function that cancels the repeats. */
 export function followSpeed({ state, log, measure = measureSpeed, after = unreferenced }: Options): () => void {
   const here = hardware();
   const known = (): number | undefined => {
     const { speed } = state.get();
     return speed?.hardware === here ? speed.value : undefined;
   };
-  const look = (): void => {
+  const update = (): void => {
     if (state.get().speed?.set === true) return;
     const value = measure();
-    if (value < (known() ?? 0) * better) return;
+    if (value < (known() ?? 0) * minImprovement) return;
     state.set({ speed: { value, hardware: here, set: false } });
     log('info', 'speed.measured', { speed: value, hardware: here });
   };
-  if (known() === undefined) look();
-  const looks = again.map((milliseconds) => after(milliseconds, look));
+  if (known() === undefined) update();
+  const cancellers = remeasureAfterMs.map((milliseconds) => after(milliseconds, update));
   return () => {
-    for (const cancel of looks) cancel();
+    for (const cancel of cancellers) cancel();
   };
 }
 

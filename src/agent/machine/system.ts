@@ -1,14 +1,13 @@
-// Asks systemd how far this node's boot is, and which units have failed: systemctl(1) is-system-running and list-units.
-// The call with --wait learns the moment at which the boot is complete; later calls look now and then. OpenRC has its state in files.
+// Tracks boot progress and failed units with systemctl(1), or OpenRC's state files. One --wait call catches the end of the boot; polling covers the rest.
 import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { failedUnitsMax, unitForm } from '../../cluster/messages/server/report.ts';
+import { maxFailedUnits, unitNamePattern } from '../../cluster/messages/server/report.ts';
 
-/** Pauses between two looks, during and after the boot, in milliseconds. Each look costs a process, and a booted system rarely changes its state. */
-const bootingPoll = 5000;
-const bootedPoll = 30_000;
-/** Time that systemctl may take, in milliseconds: it answers at once, and hangs only if systemd does. */
-const answerTimeout = 10_000;
+/** Each poll spawns a process, and a booted system rarely changes state. */
+const bootingPollMs = 5000;
+const bootedPollMs = 30_000;
+/** systemctl hangs only if systemd does. */
+const systemctlTimeoutMs = 10_000;
 
 const openrc = '/run/openrc';
 
@@ -18,69 +17,68 @@ export function isUp(state: string): boolean {
 }
 
 export interface SystemState {
-  /** The word of `systemctl is-system-running`, or `unknown` where systemctl cannot tell. */
+  /** Output of `systemctl is-system-running`, or `unknown`. */
   readonly word: string;
-  /** Names of failed units, at most 16. systemd counts them once the boot is complete. */
+  /** At most 16; listed only once the boot is complete. */
   readonly failedUnits: readonly string[];
 }
 
-/** Calls `onState` with the state and again whenever the state changes, until `signal` ends this. */
+/** Calls `onState` initially and on each change, until `signal` aborts. */
 export function watchSystem(onState: (state: SystemState) => void, signal: AbortSignal): void {
   let last: string | undefined;
-  let told = '';
+  let lastSummary = '';
   let timer: NodeJS.Timeout | undefined;
-  const ask = async (flags: readonly string[], timeout: number): Promise<SystemState> => {
+  const query = async (flags: readonly string[], timeout: number): Promise<SystemState> => {
     if (existsSync(`${openrc}/softlevel`)) return openrcState();
     const word = await systemState(flags, signal, timeout);
-    return { word, failedUnits: word === 'degraded' ? await failed(signal) : [] };
+    return { word, failedUnits: word === 'degraded' ? await listFailedUnits(signal) : [] };
   };
-  const tell = ({ word, failedUnits }: SystemState) => {
-    const news = [word, ...failedUnits].join(' ');
-    if (signal.aborted || news === told) return;
+  const report = ({ word, failedUnits }: SystemState) => {
+    const summary = [word, ...failedUnits].join(' ');
+    if (signal.aborted || summary === lastSummary) return;
     last = word;
-    told = news;
+    lastSummary = summary;
     onState({ word, failedUnits });
   };
-  const look = async () => {
-    tell(await ask([], answerTimeout));
-    if (!signal.aborted) timer = setTimeout(() => void look(), isUp(last ?? '') ? bootedPoll : bootingPoll);
+  const poll = async () => {
+    report(await query([], systemctlTimeoutMs));
+    if (!signal.aborted) timer = setTimeout(() => void poll(), isUp(last ?? '') ? bootedPollMs : bootingPollMs);
   };
   signal.addEventListener('abort', () => clearTimeout(timer), { once: true });
-  void look();
-  void ask(['--wait'], 0).then(tell);
+  void poll();
+  void query(['--wait'], 0).then(report);
 }
 
-/** Returns true if systemd is shutting the machine down, or booting it anew. */
+/** Returns true during shutdown or reboot. */
 export async function isStopping(): Promise<boolean> {
-  return (await systemState([], new AbortController().signal, answerTimeout)) === 'stopping';
+  return (await systemState([], new AbortController().signal, systemctlTimeoutMs)) === 'stopping';
 }
 
-/** Returns OpenRC's state in the words of systemd. */
+/** Maps OpenRC's state to systemd's terms. */
 export function openrcState(directory = openrc): SystemState {
   const level = readFileSync(`${directory}/softlevel`, 'utf8').trim();
   if (level === 'sysinit' || level === 'boot' || existsSync(`${directory}/rc.starting`)) return { word: 'starting', failedUnits: [] };
-  const failedUnits = existsSync(`${directory}/failed`) ? unitsIn(readdirSync(`${directory}/failed`).join('\n')) : [];
+  const failedUnits = existsSync(`${directory}/failed`) ? parseUnitNames(readdirSync(`${directory}/failed`).join('\n')) : [];
   return { word: failedUnits.length > 0 ? 'degraded' : 'running', failedUnits };
 }
 
-/** Returns the names of failed units, the first by name. */
-function failed(signal: AbortSignal): Promise<readonly string[]> {
+function listFailedUnits(signal: AbortSignal): Promise<readonly string[]> {
   return new Promise((resolve) => {
     const flags = ['--state=failed', '--all', '--full', '--plain', '--no-legend', '--no-pager'];
-    execFile('systemctl', ['list-units', ...flags], { signal, timeout: answerTimeout }, (_error, stdout) => resolve(unitsIn(stdout)));
+    execFile('systemctl', ['list-units', ...flags], { signal, timeout: systemctlTimeoutMs }, (_error, stdout) => resolve(parseUnitNames(stdout)));
   });
 }
 
-/** Reads the names from the output of `systemctl list-units`, where the name is the first word of a line. */
-export function unitsIn(text: string): readonly string[] {
+/** Returns the first column of `systemctl list-units`, sorted and truncated. */
+export function parseUnitNames(text: string): readonly string[] {
   const names = text.split('\n').map((line) => line.trimStart().split(/\s/, 1)[0] ?? '');
   return names
-    .filter((name) => unitForm.test(name))
+    .filter((name) => unitNamePattern.test(name))
     .sort()
-    .slice(0, failedUnitsMax);
+    .slice(0, maxFailedUnits);
 }
 
-/** Runs systemctl. Its exit status is 0 for `running` only, so the printed word counts. */
+/** Ignores the exit status, which is 0 only for `running`. */
 function systemState(flags: readonly string[], signal: AbortSignal, timeout: number): Promise<string> {
   return new Promise((resolve) => {
     execFile('systemctl', ['is-system-running', ...flags], { signal, timeout }, (_error, stdout) => {

@@ -1,18 +1,16 @@
-// Measures the speed of one processor by the time that it needs to deflate a text.
-// zlib is compiled code that branches, reads tables and copies, as the work of nodes does; processors have no special instructions for it, as they have for
-// cryptography.
+// Measures single-CPU speed by deflating a text. zlib branches, looks up tables and copies like typical workloads and, unlike cryptography, has no dedicated instructions.
 import { deflateSync } from 'node:zlib';
 import { standardSpeed } from '../../cluster/load.ts';
 
-/** Bytes of text: an emulated processor takes 100 ms for them, a present-day one 2. */
+/** Takes 100 ms on an emulated CPU and 2 ms on a modern one. */
 const textBytes = 64 * 1024;
-/** Bytes a second that the standard processor deflates. */
-const standardRate = 10e6;
-/** Number of measurements, of which the best counts because the others were disturbed; a slow machine stops after `enoughTime`, in milliseconds. */
+/** Deflate rate of the standard CPU. */
+const standardBytesPerSecond = 10e6;
+/** The best pass counts. Slow machines stop at the time budget. */
 const passes = 12;
-const enoughTime = 150;
+const timeBudgetMs = 150;
 
-/** Makes a text of words and numbers: always the same, and as compressible as logs and sources. */
+/** Generates a fixed text about as compressible as logs and source code. */
 export function yardstickText(): Buffer {
   const words = ['node', 'farm', 'load', 'kernel', 'memory', 'process', 'migrate', 'cluster', 'guest', 'home', 'balance', 'gossip'];
   let state = 1;
@@ -24,19 +22,16 @@ export function yardstickText(): Buffer {
   return Buffer.from(text.slice(0, textBytes), 'latin1');
 }
 
-/**
- * Returns the speed of one of this machine's processors, where the standard processor has 10,000. Processor time is measured, so that other work does not
- * make the result lower.
- */
+/** Returns the speed relative to the standard CPU's 10,000. Measures CPU time, to be independent of other load. */
 export function measureSpeed(): number {
   const text = yardstickText();
-  const begun = performance.now();
+  const startedAt = performance.now();
   let best = Number.POSITIVE_INFINITY;
-  for (let pass = 0; pass < passes && (pass === 0 || performance.now() - begun < enoughTime); pass += 1) {
+  for (let pass = 0; pass < passes && (pass === 0 || performance.now() - startedAt < timeBudgetMs); pass += 1) {
     const before = process.cpuUsage();
     deflateSync(text, { level: 6 });
     const { user, system } = process.cpuUsage(before);
     best = Math.min(best, Math.max(1, user + system) / 1000); // microseconds
   }
-  return Math.max(1, Math.round((standardSpeed * textBytes * 1000) / best / standardRate));
+  return Math.max(1, Math.round((standardSpeed * textBytes * 1000) / best / standardBytesPerSecond));
 }

@@ -1,19 +1,19 @@
 // Reads the files that make a node part of its cluster: openmosix.map with /etc/hosts, and the farm key.
 import { readFile, stat } from 'node:fs/promises';
 import type { Ipv4 } from '../../base/addresses.ts';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
-import { keyBytesMax, parseFarmKeys } from '../../cluster/key.ts';
+import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { maxKeyFileBytes, parseFarmKeys } from '../../cluster/key.ts';
 import { type Hosts, parseHosts } from '../../cluster/map/hosts.ts';
-import { mapBytesMax, mapPaths, parseMap } from '../../cluster/map/map.ts';
+import { maxMapBytes, mapPaths, parseMap } from '../../cluster/map/map.ts';
 import type { MapEntry, MapWarning } from '../../cluster/map/map-entry.ts';
 import { type ClusterMap, expandMap } from '../../cluster/map/nodes.ts';
 
 const hostsPath = '/etc/hosts';
-const hostsBytesMax = 4 * 1024 * 1024;
+const maxHostsBytes = 4 * 1024 * 1024;
 
 export interface MapFile {
   readonly path: string;
-  /** Text that differs when the map or /etc/hosts was written since. */
+  /** Changes whenever the map or /etc/hosts is modified. */
   readonly stamp: string;
   readonly map: ClusterMap;
   readonly entries: readonly MapEntry[];
@@ -22,11 +22,11 @@ export interface MapFile {
   readonly warnings: readonly MapWarning[];
 }
 
-/** Returns the path of the map: `path` if given, else the first of the usual places that exists. Throws `FarmError` `map.missing`. */
+/** Returns `path` if given, else the first default location that exists. Throws `FarmError` `map.missing`. */
 export async function findMap(path: string | undefined): Promise<string> {
   const candidates = path === undefined ? mapPaths : [path];
   for (const candidate of candidates) {
-    if ((await fileStamp(candidate)) !== absent) return candidate;
+    if ((await fileStamp(candidate)) !== absentStamp) return candidate;
   }
   throw new FarmError('map.missing', `there is no ${candidates.join(' or ')}`, 'the farm server writes it into the root of its nodes; or name one with --map');
 }
@@ -34,15 +34,15 @@ export async function findMap(path: string | undefined): Promise<string> {
 /** Reads the map at `path`. Throws the `FarmError`s of parseMap and expandMap, and `map.missing`. */
 export async function readMapFile(path: string): Promise<MapFile> {
   const stamp = await mapStamp(path);
-  const text = await readBounded(path, mapBytesMax, 'map.missing');
+  const text = await readBounded(path, maxMapBytes, 'map.missing');
   const { entries, warnings } = parseMap(text, path);
   const hosts = await readHosts();
   return { path, stamp, entries, map: expandMap(entries, hosts, path), names: namesOf(hosts), warnings };
 }
 
-/** Reads /etc/hosts; a machine without that file knows no names. */
+/** A missing /etc/hosts counts as empty. */
 async function readHosts(): Promise<Hosts> {
-  return parseHosts((await fileStamp(hostsPath)) === absent ? '' : await readBounded(hostsPath, hostsBytesMax, 'map.host'));
+  return parseHosts((await fileStamp(hostsPath)) === absentStamp ? '' : await readBounded(hostsPath, maxHostsBytes, 'map.host'));
 }
 
 function namesOf(hosts: Hosts): ReadonlyMap<Ipv4, string> {
@@ -51,17 +51,14 @@ function namesOf(hosts: Hosts): ReadonlyMap<Ipv4, string> {
   return names;
 }
 
-/** Writes the map in the words of a map file, for people and for nodes that have no file. */
+/** Formats entries in map file syntax. */
 export function mapText(entries: readonly MapEntry[]): string {
   return entries.map((entry) => `${entry.id} ${entry.host} ${entry.kind === 'range' ? entry.count : 'ALIAS'}\n`).join('');
 }
 
-export const absent = 'absent';
+export const absentStamp = 'absent';
 
-/**
- * Returns a text that changes when the map or /etc/hosts is replaced or written. Both are looked at again and again, because inotify does not see the changes
- * of an NFS server.
- */
+/** Returns a change stamp for the map and /etc/hosts. They are polled because inotify misses changes on the NFS server. */
 export async function mapStamp(path: string): Promise<string> {
   return `${await fileStamp(path)} ${await fileStamp(hostsPath)}`;
 }
@@ -71,13 +68,13 @@ export async function fileStamp(path: string): Promise<string> {
     const { ino, size, mtimeMs } = await stat(path);
     return `${ino} ${size} ${mtimeMs}`;
   } catch (error) {
-    if (systemCode(error) === 'ENOENT') return absent;
-    throw new FarmError('map.missing', `${path} cannot be looked at: ${sentence(error)}`, 'check its permissions', error);
+    if (systemCode(error) === 'ENOENT') return absentStamp;
+    throw new FarmError('map.missing', `${path} cannot be accessed: ${errorMessage(error)}`, 'check its permissions', error);
   }
 }
 
 export interface KeyFile {
-  /** Text that differs when the file was written since. */
+  /** Changes whenever the file is modified. */
   readonly stamp: string;
   /** The farm keys; the first of them signs. */
   readonly keys: readonly [Buffer, ...Buffer[]];
@@ -86,20 +83,20 @@ export interface KeyFile {
 /** Reads the farm keys in `path`. Throws `FarmError` `key.missing` or `key.invalid`. */
 export async function readKeyFile(path: string): Promise<KeyFile> {
   const stamp = await fileStamp(path);
-  return { stamp, keys: parseFarmKeys(await readBounded(path, keyBytesMax, 'key.missing'), path) };
+  return { stamp, keys: parseFarmKeys(await readBounded(path, maxKeyFileBytes, 'key.missing'), path) };
 }
 
-async function readBounded(path: string, most: number, code: string): Promise<string> {
+async function readBounded(path: string, maxBytes: number, code: string): Promise<string> {
   try {
     const { size } = await stat(path);
-    if (size > most) throw new FarmError(code, `${path} has ${size} bytes, more than the ${most} it may have`, 'name the right file');
+    if (size > maxBytes) throw new FarmError(code, `${path} has ${size} bytes, more than the ${maxBytes} it may have`, 'name the right file');
     return await readFile(path, 'utf8');
   } catch (error) {
     if (error instanceof FarmError) throw error;
     const missing = systemCode(error) === 'ENOENT';
     throw new FarmError(
       code,
-      missing ? `there is no ${path}` : `${path} cannot be read: ${sentence(error)}`,
+      missing ? `there is no ${path}` : `${path} cannot be read: ${errorMessage(error)}`,
       missing ? 'the farm server writes it into the root of its nodes; copy it from there' : 'check its permissions',
       error,
     );

@@ -1,22 +1,21 @@
-// Finds other nodes as omdiscd did: calls on each interface and to the seeds, and hands the answers to the rules.
-// The map that the calls find is kept by the agent.
+// Node discovery like omdiscd: sends hellos on each interface and to the seeds, and feeds replies to the discovery rules.
 import type { Socket } from 'node:dgram';
 import { createSocket } from 'node:dgram';
 import { type Ipv4, ipv4, ipv4FromPeer } from '../../base/addresses.ts';
-import { FarmError, sentence, WireError } from '../../base/errors.ts';
+import { FarmError, errorMessage, WireError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { openUdp } from '../../base/network/datagrams.ts';
 import { defaultRouteInterfaces } from '../../base/network/default-route.ts';
 import { localAddresses } from '../../base/network/local-addresses.ts';
 import {
-  call,
+  discoveryTick,
   composeHello,
   type Discovery,
   discoveredNodes,
-  type Found,
-  type HelloOrder,
-  hearHello,
-  helloInterval,
+  type DiscoveryResult,
+  type OutgoingHello,
+  receiveHello,
+  helloIntervalMs,
   idOfAddress,
   newDiscovery,
 } from '../../cluster/discovery.ts';
@@ -24,12 +23,12 @@ import { decodeHello, encodeHello } from '../../cluster/hello.ts';
 import { helloKey } from '../../cluster/key.ts';
 import type { MapEntry } from '../../cluster/map/map-entry.ts';
 
-/** Multicast group of the organisation-local scope (RFC 2365 6.2): routers keep it inside, and without routers it is a group like any other. */
-const group: Ipv4 = ipv4('239.192.84.28');
+/** Organisation-local scope (RFC 2365 6.2), which routers do not forward outside. */
+const multicastGroup: Ipv4 = ipv4('239.192.84.28');
 
 export interface DiscoveryOptions {
   readonly cluster: string;
-  /** Interfaces to call on. If empty, the interface that has the address `booted`, or else the interface of the default route. */
+  /** Interfaces for hellos. If empty, the one with address `booted`, else that of the default route. */
   readonly interfaces: readonly string[];
   /** The address that this node got when it booted. */
   readonly booted?: Ipv4 | undefined;
@@ -37,11 +36,11 @@ export interface DiscoveryOptions {
   readonly seeds: readonly Ipv4[];
   readonly port: number;
   readonly incarnation: number;
-  /** Pause between two calls, in milliseconds; 5,000 by default. */
+  /** Hello interval in milliseconds. Default: 5,000. */
   readonly interval?: number;
   /** The node's id; by default, the last two octets of its address. */
   readonly id: number | undefined;
-  /** Returns the farm keys in force; the first of them signs. */
+  /** Returns the current farm keys; the first signs. */
   readonly keys: () => readonly [Buffer, ...Buffer[]];
   readonly alive: (id: number) => boolean;
   /** Called when the list of nodes has changed. */
@@ -56,70 +55,68 @@ export interface RunningDiscovery {
   readonly id: number;
   readonly address: Ipv4;
   readonly entries: () => MapEntry[];
-  /** Tells the others that this node leaves, and closes the sockets. */
+  /** Announces departure and closes the sockets. */
   readonly stop: () => Promise<void>;
 }
 
-/**
- * Starts to call. Throws `FarmError`: `interface.absent`, `discovery.route` (no interface is named and there is no default route), and the errors of openUdp.
- */
+/** Throws `FarmError` `interface.absent`, `discovery.route` (no interface given and no default route), and the errors of openUdp. */
 export async function startDiscovery(options: DiscoveryOptions): Promise<RunningDiscovery> {
   const { log, port } = options;
   const names = options.interfaces.length > 0 ? options.interfaces : [interfaceOf(options.booted) ?? defaultInterface()];
   const addresses = names.map(addressOf);
   const [first, ...aliases] = addresses;
-  if (first === undefined) throw new FarmError('discovery.route', 'there is no interface to call on', 'name one with --interfaces');
+  if (first === undefined) throw new FarmError('discovery.route', 'there is no interface for discovery', 'name one with --interfaces');
   const discovery: Discovery = newDiscovery(options.cluster, options.id ?? idOfAddress(first), [first, ...aliases], options.incarnation);
   const listener = await listen(port, addresses);
-  // One interface is enough for routed multicast, which reaches everybody; otherwise each interface has neighbours of its own.
-  const speakers: Socket[] = [];
+  // Routed multicast needs only one interface; otherwise each reaches different neighbours.
+  const senders: Socket[] = [];
   for (const address of options.ttl === undefined ? addresses : [first]) {
     const socket = await openUdp({ address, port: 0 });
     socket.setMulticastInterface(address);
     socket.setMulticastTTL(options.ttl ?? 1);
-    socket.on('error', (error) => log('error', 'cluster.socket', { reason: sentence(error) }));
-    speakers.push(socket);
+    socket.on('error', (error) => log('error', 'cluster.socket', { reason: errorMessage(error) }));
+    senders.push(socket);
   }
   const now = () => performance.now();
 
-  const say = (order: HelloOrder) =>
+  const sendHello = (hello: OutgoingHello) =>
     Promise.all(
-      speakers.map((socket) => {
+      senders.map((socket) => {
         const [key] = options.keys();
-        const bytes = encodeHello(composeHello(discovery, order), helloKey(key));
-        const targets = order.to === undefined ? [group, ...options.seeds] : [order.to];
+        const bytes = encodeHello(composeHello(discovery, hello), helloKey(key));
+        const targets = hello.to === undefined ? [multicastGroup, ...options.seeds] : [hello.to];
         return Promise.all(targets.map((target) => send(socket, bytes, port, target)));
       }),
     );
-  const take = ({ send: orders, changed, collision, renumber }: Found) => {
-    for (const order of orders) void say(order);
+  const applyResult = ({ send: hellos, changed, collision, renumber }: DiscoveryResult) => {
+    for (const hello of hellos) void sendHello(hello);
     if (collision !== undefined) log('warn', 'discovery.collision', { ...collision });
     if (changed) options.onChange();
     if (renumber !== undefined) options.onRenumber(renumber);
   };
-  listener.on('error', (error) => log('error', 'cluster.socket', { reason: sentence(error) }));
+  listener.on('error', (error) => log('error', 'cluster.socket', { reason: errorMessage(error) }));
   listener.on('message', (bytes, peer) => {
     const from = ipv4FromPeer(peer.address);
     if (from === undefined) return;
     try {
-      take(hearHello(discovery, decodeHello(bytes, options.keys().map(helloKey)), from, now()));
+      applyResult(receiveHello(discovery, decodeHello(bytes, options.keys().map(helloKey)), from, now()));
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       options.refuse(error.code, peer.address, error.message);
     }
   });
-  const round = () => take(call(discovery, now(), options.alive));
+  const round = () => applyResult(discoveryTick(discovery, now(), options.alive));
   round();
-  const rounds = setInterval(round, options.interval ?? helloInterval);
-  log('info', 'discovery.started', { id: discovery.id, addresses: addresses.join(','), group, port });
+  const rounds = setInterval(round, options.interval ?? helloIntervalMs);
+  log('info', 'discovery.started', { id: discovery.id, addresses: addresses.join(','), group: multicastGroup, port });
   return {
     id: discovery.id,
     address: first,
     entries: () => mapOf(discovery),
     async stop() {
       clearInterval(rounds);
-      await say({ kind: 'leave', to: undefined, echo: 0 });
-      for (const socket of [listener, ...speakers]) socket.close();
+      await sendHello({ kind: 'leave', to: undefined, echo: 0 });
+      for (const socket of [listener, ...senders]) socket.close();
     },
   };
 }
@@ -137,7 +134,7 @@ async function listen(port: number, addresses: readonly Ipv4[]): Promise<Socket>
   const socket = createSocket({ type: 'udp4', reuseAddr: true });
   await new Promise<void>((resolve, reject) => {
     socket.once('error', (error) =>
-      reject(new FarmError('port.taken', `UDP port ${port} cannot be opened: ${sentence(error)}`, 'choose another one with --hello-port', error)),
+      reject(new FarmError('port.taken', `UDP port ${port} cannot be opened: ${errorMessage(error)}`, 'choose another one with --hello-port', error)),
     );
     socket.bind({ port, address: '0.0.0.0', exclusive: true }, () => {
       socket.removeAllListeners('error');
@@ -146,12 +143,12 @@ async function listen(port: number, addresses: readonly Ipv4[]): Promise<Socket>
   });
   for (const address of addresses) {
     try {
-      socket.addMembership(group, address);
+      socket.addMembership(multicastGroup, address);
     } catch (error) {
       socket.close();
       throw new FarmError(
         'interface.bind',
-        `the interface with ${address} takes no multicast: ${sentence(error)}`,
+        `the interface with ${address} does not support multicast: ${errorMessage(error)}`,
         'switch it on with: ip link set multicast on dev NAME',
         error,
       );
@@ -180,7 +177,7 @@ function defaultInterface(): string {
   );
 }
 
-/** Sends a datagram and ignores errors: a seed that is off is no reason to stop, and other trouble shows as nodes that are not found. */
+/** Ignores errors: seeds may be down, and other problems show up as missing nodes. */
 function send(socket: Socket, bytes: Buffer, port: number, address: Ipv4): Promise<void> {
   return new Promise((resolve) => {
     socket.send(bytes, port, address, () => resolve());

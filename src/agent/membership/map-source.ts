@@ -3,15 +3,12 @@
 import { FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import type { Settings } from '../settings/settings.ts';
-import { absent, fileStamp, findMap, type MapFile, readMapFile } from './cluster-files.ts';
+import { absentStamp, fileStamp, findMap, type MapFile, readMapFile } from './cluster-files.ts';
 
-/** Errors for which the init script went on to omdiscd. A map without this machine is no such error: the other nodes would not accept it. */
+/** Errors after which the init script fell back to omdiscd. Excludes a map without this machine, since peers would reject it. */
 const unusable = new Set(['map.missing', 'map.invalid', 'map.host', 'map.loopback']);
 
-/**
- * Returns the path of the table that setpe has set, which holds until the next boot and lies beside the agent's socket. An empty table means that this node
- * is in no cluster.
- */
+/** Returns the path of the map set by setpe, which lasts until reboot. An empty map means no cluster. */
 export function tablePath(settings: Settings): string {
   return `${settings.socketPath.replace(/\.sock$/, '')}.map`;
 }
@@ -19,7 +16,7 @@ export function tablePath(settings: Settings): string {
 /** Returns the map to use; undefined if the other nodes have to be discovered. Throws the `FarmError`s of the map where discovery is not allowed. */
 export async function chooseMap(settings: Settings, log: Log): Promise<MapFile | undefined> {
   const table = tablePath(settings);
-  if ((await fileStamp(table)) !== absent) return readMapFile(table);
+  if ((await fileStamp(table)) !== absentStamp) return readMapFile(table);
   if (settings.discovery === 'always') return undefined;
   try {
     return await readMapFile(await findMap(settings.mapPath));

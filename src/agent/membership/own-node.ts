@@ -7,7 +7,7 @@ import type { Settings } from '../settings/settings.ts';
 
 export interface Self {
   readonly id: number;
-  /** Address to speak from: the node's own in the map, or one of its aliases. */
+  /** Source address: the node's main address in the map, or an alias. */
   readonly address: Ipv4;
 }
 
@@ -16,16 +16,13 @@ export function localNetworks(): Cidr[] {
   return localAddresses().flatMap(({ network }) => network ?? []);
 }
 
-/**
- * Returns this machine's id and its address in the map. Options are obeyed; the address and interface that the boot used are only preferred, and after them
- * every local address is tried. `known` is the id, if somebody has set it (setpe -p). Throws `FarmError`: `map.self`, `map.ambiguous`, `interface.absent`.
- */
-export function identify(map: ClusterMap, settings: Settings, source: string, known?: number): Self {
+/** Returns this machine's id and address. Explicit options are binding; otherwise tries the boot address and interface, then all local addresses. `known`: a configured id (setpe -p). Throws `FarmError` `map.self`, `map.ambiguous`, `interface.absent`. */
+export function identifySelf(map: ClusterMap, settings: Settings, source: string, known?: number): Self {
   const local = localAddresses();
   const all = local.map(({ address }) => address);
   const id = known ?? ownId(map, candidates(map, settings, local, all), source);
   const own = map.addresses.get(id);
-  // The map's main address of a node may be one that only its gateway has; the node then speaks from an alias.
+  // The main address may belong to the node's gateway; use an alias then.
   const address = own !== undefined && (own === settings.address || all.includes(own)) ? own : (all.find((one) => map.ids.get(one) === id) ?? own);
   if (address === undefined) throw new FarmError('map.self', `${source} has no address for node ${id}`, 'add a line for it');
   return { id, address };

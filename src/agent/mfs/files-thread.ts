@@ -1,33 +1,30 @@
-// Runs local-files.ts in a thread, so that a disk that does not answer blocks the thread and not the agent.
+// Runs local-files.ts in a worker thread, so that a hung disk does not block the agent.
 import { deserialize, serialize } from 'node:v8';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import type { Ipv4 } from '../../base/addresses.ts';
-import { FarmError, sentence } from '../../base/errors.ts';
+import { FarmError, errorMessage } from '../../base/errors.ts';
 import type { Fields, Level, Log } from '../../base/log.ts';
 import type { LocalFilesOptions } from './local-exports.ts';
 import { type LocalFiles, openLocalFiles } from './local-files.ts';
 
-/**
- * Largest heap of the thread, in MiB. A thread that needs more ends and is started again. Object numbers are outside of the heap
- * (tree/disk/object-table.ts).
- */
-const heapMax = 96;
-/** Pause before a thread that ended by itself is started again, in milliseconds, so that a thread that always fails does not use up the processor. */
-const restartPause = 1000;
-/** Time without a call after which the thread ends, in milliseconds. It starts with the first call: most nodes' files are never asked for. */
-const idleTime = 300_000;
+/** A worker that exceeds this is restarted. Object numbers are stored off-heap (tree/disk/object-table.ts). */
+const maxHeapMiB = 96;
+/** Keeps a crash loop from consuming the CPU. */
+const restartDelayMs = 1000;
+/** The worker runs on demand, since most nodes' files are never accessed. */
+const idleTimeoutMs = 300_000;
 
-type Question = { readonly number: number } & (
+type WorkerRequest = { readonly number: number } & (
   | { readonly from: Ipv4; readonly message: Uint8Array }
   | { readonly away: boolean }
   | { readonly handle: Uint8Array }
 );
-type Answer =
+type WorkerReply =
   | { readonly number: number; readonly reply: Uint8Array }
   | { readonly number: number; readonly failed: string }
   | { readonly log: readonly [Level, string, Fields | undefined] };
 
-/** Tells the thread's `workerData` from that of other threads. */
+/** Identifies this worker's `workerData`. */
 const marker = 'farm mfs';
 
 /** Returns true in a thread that `ThreadedFiles` started. The program's main then calls `serveFilesThread` and nothing else. */
@@ -39,26 +36,26 @@ export function serveFilesThread(): void {
   const port = parentPort;
   if (port === null) throw new Error('not in a thread');
   const { node, top, state } = workerData;
-  const files = openLocalFiles({ node, top, state }, (level, event, fields) => port.postMessage({ log: [level, event, fields] } satisfies Answer));
+  const files = openLocalFiles({ node, top, state }, (level, event, fields) => port.postMessage({ log: [level, event, fields] } satisfies WorkerReply));
   const reply = (number: number, bytes: Buffer) => {
-    // The reply is copied and the copy transferred, because memory of Buffer's pool cannot be transferred.
+    // Copy first, because pooled Buffer memory cannot be transferred.
     const copy = Uint8Array.prototype.slice.call(bytes);
-    port.postMessage({ number, reply: copy } satisfies Answer, [copy.buffer]);
+    port.postMessage({ number, reply: copy } satisfies WorkerReply, [copy.buffer]);
   };
-  const answer = async (question: Question): Promise<Buffer> => {
-    if ('away' in question) return files.root(question.away);
-    if ('handle' in question) return serialize(await files.locate(Buffer.from(question.handle)));
-    return files.answer(question.from, Buffer.from(question.message.buffer, question.message.byteOffset, question.message.length));
+  const answer = async (request: WorkerRequest): Promise<Buffer> => {
+    if ('away' in request) return files.root(request.away);
+    if ('handle' in request) return serialize(await files.locate(Buffer.from(request.handle)));
+    return files.answer(request.from, Buffer.from(request.message.buffer, request.message.byteOffset, request.message.length));
   };
-  port.on('message', (question: Question | 'close') => {
-    if (question === 'close') {
+  port.on('message', (request: WorkerRequest | 'close') => {
+    if (request === 'close') {
       void files.close().then(() => port.close());
       return;
     }
-    const { number } = question;
-    answer(question).then(
+    const { number } = request;
+    answer(request).then(
       (bytes) => reply(number, bytes),
-      (error: unknown) => port.postMessage({ number, failed: sentence(error) } satisfies Answer),
+      (error: unknown) => port.postMessage({ number, failed: errorMessage(error) } satisfies WorkerReply),
     );
   });
 }
@@ -73,14 +70,14 @@ export class ThreadedFiles implements LocalFiles {
   private readonly log: Log;
   private readonly idleMs: number;
   private thread: FilesThread | undefined;
-  /** Settles when the thread that is ending has ended. Only then may the next one open the same journal of object numbers. */
+  /** Resolves when the old worker has exited, so that the next may open the object number journal. */
   private stopping: Promise<void> | undefined;
   private restartAt = Number.NEGATIVE_INFINITY;
   private lastRequestAt = 0;
   private idleTimer: NodeJS.Timeout | undefined;
   private isClosed = false;
 
-  constructor(program: string | URL, options: LocalFilesOptions, log: Log, idleMs = idleTime) {
+  constructor(program: string | URL, options: LocalFilesOptions, log: Log, idleMs = idleTimeoutMs) {
     this.program = program;
     this.options = options;
     this.log = log;
@@ -124,39 +121,39 @@ export class ThreadedFiles implements LocalFiles {
     return openThread(this.program, this.options, this.log, (why) => {
       this.thread = undefined;
       clearTimeout(this.idleTimer);
-      this.restartAt = performance.now() + restartPause;
+      this.restartAt = performance.now() + restartDelayMs;
       this.log('error', 'mfs.thread', { reason: why });
     });
   }
 
-  private requestNow(question: (number: number) => Question): Promise<Buffer> {
+  private requestNow(request: (number: number) => WorkerRequest): Promise<Buffer> {
     this.lastRequestAt = performance.now();
-    if (this.isClosed) return Promise.reject(fault('the agent is ending'));
-    if (this.lastRequestAt < this.restartAt) return Promise.reject(fault('its thread begins anew'));
+    if (this.isClosed) return Promise.reject(mfsError('the agent is ending'));
+    if (this.lastRequestAt < this.restartAt) return Promise.reject(mfsError('its thread is restarting'));
     this.thread ??= this.startThread();
-    return this.thread.ask(question);
+    return this.thread.ask(request);
   }
 
-  private request(question: (number: number) => Question): Promise<Buffer> {
-    return this.stopping === undefined ? this.requestNow(question) : this.stopping.then(() => this.requestNow(question));
+  private request(request: (number: number) => WorkerRequest): Promise<Buffer> {
+    return this.stopping === undefined ? this.requestNow(request) : this.stopping.then(() => this.requestNow(request));
   }
 }
 
 interface FilesThread {
-  /** Number of questions that have no answer yet. */
+  /** Number of pending requests. */
   readonly size: number;
-  ask(question: (number: number) => Question): Promise<Buffer>;
+  ask(request: (number: number) => WorkerRequest): Promise<Buffer>;
   end(): Promise<void>;
 }
 
-/** Starts a thread. `onBroken` is called if the thread ends without being told to. */
+/** Calls `onBroken` if the worker exits unexpectedly. */
 function openThread(program: string | URL, options: LocalFilesOptions, log: Log, onBroken: (why: string) => void): FilesThread {
   const waiting = new Map<number, { readonly settle: (bytes: Buffer) => void; readonly refuse: (error: FarmError) => void }>();
-  const worker = new Worker(program, { workerData: { marker, ...options }, resourceLimits: { maxOldGenerationSizeMb: heapMax, maxYoungGenerationSizeMb: 4 } });
+  const worker = new Worker(program, { workerData: { marker, ...options }, resourceLimits: { maxOldGenerationSizeMb: maxHeapMiB, maxYoungGenerationSizeMb: 4 } });
   let number = 0;
   let why = 'it has ended';
-  let isTold = false;
-  worker.on('message', (answer: Answer) => {
+  let isStopping = false;
+  worker.on('message', (answer: WorkerReply) => {
     if ('log' in answer) {
       const [level, event, fields] = answer.log;
       log(level, event, fields);
@@ -164,41 +161,41 @@ function openThread(program: string | URL, options: LocalFilesOptions, log: Log,
     }
     const asked = waiting.get(answer.number);
     waiting.delete(answer.number);
-    if ('failed' in answer) asked?.refuse(fault(answer.failed));
+    if ('failed' in answer) asked?.refuse(mfsError(answer.failed));
     else asked?.settle(Buffer.from(answer.reply.buffer, answer.reply.byteOffset, answer.reply.length));
   });
   worker.on('error', (error) => {
-    why = sentence(error);
+    why = errorMessage(error);
   });
   const exited = new Promise<void>((resolve) => worker.once('exit', () => resolve()));
   void exited.then(() => {
-    for (const { refuse } of waiting.values()) refuse(fault(why));
+    for (const { refuse } of waiting.values()) refuse(mfsError(why));
     waiting.clear();
-    if (!isTold) onBroken(why);
+    if (!isStopping) onBroken(why);
   });
   return {
     get size() {
       return waiting.size;
     },
-    ask(question) {
+    ask(request) {
       number = (number + 1) >>> 0;
       const asked = new Promise<Buffer>((settle, refuse) => waiting.set(number, { settle, refuse }));
-      worker.postMessage(question(number));
+      worker.postMessage(request(number));
       return asked;
     },
     async end() {
-      isTold = true;
+      isStopping = true;
       worker.postMessage('close');
-      const impatience = setTimeout(() => void worker.terminate(), closingTime);
+      const killTimer = setTimeout(() => void worker.terminate(), closeTimeoutMs);
       await exited;
-      clearTimeout(impatience);
+      clearTimeout(killTimer);
     },
   };
 }
 
-/** Time that the thread has to write the last object numbers to disk before it is terminated, in milliseconds. */
-const closingTime = 1000;
+/** Time to flush object numbers before the worker is terminated. */
+const closeTimeoutMs = 1000;
 
-function fault(reason: string): FarmError {
+function mfsError(reason: string): FarmError {
   return new FarmError('mfs.fault', `the files of this node cannot be served: ${reason}`);
 }

@@ -8,33 +8,30 @@ import { FileHandles } from '../../nfs/handles.ts';
 import { nfsProgram } from '../../nfs/routing.ts';
 import { nfsPrograms } from '../../nfs/server.ts';
 import { writeFileAttributes } from '../../nfs/v3/attributes.ts';
-import { type AnswerContext, answer, encodeAnswer, type Program } from '../../rpc/program.ts';
+import { type DispatchContext, dispatchCall, encodeReplySafely, type Program } from '../../rpc/program.ts';
 import { ReplyCache } from '../../rpc/reply-cache.ts';
-import { rpcFault } from '../../rpc/server.ts';
+import { rpcErrorLogger } from '../../rpc/server.ts';
 import type { LocalFilesOptions } from './local-exports.ts';
-import { LocalExports, type Located } from './local-exports.ts';
+import { LocalExports, type LocatedFile } from './local-exports.ts';
 
 export interface LocalFiles {
   /** Returns the reply to one call. `from` is the address of another node's agent, or of this one. Throws `WireError` for a message that is not a call. */
   answer(from: Ipv4, message: Buffer): Promise<Buffer>;
-  /** Returns the file handle of the topmost directory, followed by its attributes (fattr3). Throws the `FarmError`s of `openDiskTree`. */
+  /** Returns the root handle followed by its fattr3. Throws the `FarmError`s of `openDiskTree`. */
   root(away: boolean): Promise<Buffer>;
-  /** Finds the file that has a handle; undefined if it is gone. */
-  locate(handle: Buffer): Promise<Located | undefined>;
+  /** Resolves a file handle; undefined if stale. */
+  locate(handle: Buffer): Promise<LocatedFile | undefined>;
   close(): Promise<void>;
 }
 
-/** Number of answers that are remembered for all nodes together; each takes some 700 bytes. */
-const answersMax = 4096;
+/** Shared by all nodes; about 700 bytes each. */
+const maxCachedReplies = 4096;
 
-/**
- * The key that signs file handles, the same on all nodes. It is no secret: only agents and root can send handles here, and both may open any file by its
- * name anyway. So handles stay valid when the farm's key is replaced, and a handle from before a reboot is recognised (STALE).
- */
+/** Signs file handles on all nodes. Not secret, since only agents and root can send handles, and both can open any file anyway. Being fixed, it survives key rotation and lets pre-reboot handles be recognised as STALE. */
 export const handleKey = Buffer.from('farm mfs');
 
-/** Leaves out NFS version 2, which has no room for the file ids of several trees. */
-export function version3(programs: readonly Program[]): readonly Program[] {
+/** NFSv2 file ids are too small for multiple trees. */
+export function onlyNfsVersion3(programs: readonly Program[]): readonly Program[] {
   return programs.map((program) =>
     program.number === nfsProgram ? { ...program, versions: new Map([...program.versions].filter(([version]) => version === 3)) } : program,
   );
@@ -43,17 +40,17 @@ export function version3(programs: readonly Program[]): readonly Program[] {
 export function openLocalFiles(options: LocalFilesOptions, log: Log): LocalFiles {
   const files = new LocalExports({ ...options, clock: systemClock, log });
   const handles = new FileHandles(handleKey);
-  const programs = version3(nfsPrograms({ exports: files, key: handleKey, log })).filter(({ number }) => number === nfsProgram);
-  const context: AnswerContext = {
+  const programs = onlyNfsVersion3(nfsPrograms({ exports: files, key: handleKey, log })).filter(({ number }) => number === nfsProgram);
+  const context: DispatchContext = {
     programs: new Map(programs.map((program) => [program.number, program])),
-    replies: new ReplyCache(systemClock, answersMax),
-    fault: rpcFault('mfs', log),
+    replies: new ReplyCache(systemClock, maxCachedReplies),
+    fault: rpcErrorLogger('mfs', log),
   };
   return {
     async answer(client, message) {
-      const reply = await answer(context, { client, port: 0, transport: 'tcp' }, message);
+      const reply = await dispatchCall(context, { client, port: 0, transport: 'tcp' }, message);
       const writer = new ByteWriter();
-      const tail = encodeAnswer(context, writer, reply);
+      const tail = encodeReplySafely(context, writer, reply);
       if (tail !== undefined) writer.put(tail.bytes);
       tail?.sent?.();
       return writer.bytes();

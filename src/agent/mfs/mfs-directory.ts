@@ -2,19 +2,15 @@
 // The symlink `selected` relies on proc_pid_fd(5).
 import type { LiveDirectory } from '../../tree/live-tree.ts';
 
-/** A node of the map, as far as /mfs needs to know it. */
 export interface MfsMember {
   readonly id: number;
   readonly isUp: boolean;
-  /** The node has been away for so long that its jobs are given up (agent/jobs/home/lost.ts): no call waits for it any more. */
+  /** The node has been away for so long that its jobs are given up (agent/jobs/home/lost-jobs.ts): no call waits for it any more. */
   readonly isLost: boolean;
   readonly nomfs: boolean;
 }
 
-/**
- * The file descriptor on which a process holds the directory of its selected node. It survives fork(2) and execve(2), as openMosix' /proc/self/selected
- * did. The number is below 1024, which a process may have by default, and above what programs use by themselves, so that no node is selected by accident.
- */
+/** The descriptor on which a process holds its selected node's directory. Like openMosix's /proc/self/selected, it survives fork(2) and execve(2). Below the default limit of 1024, but too high to be used by accident. */
 const selectedDescriptor = 511;
 
 /** Target of `lastexec`, which explains in `ls -l` why the name does not work. The target does not exist: opening fails with ENOENT, creating with EPERM. */
@@ -29,13 +25,13 @@ export function mfsDirectory(self: number, members: () => readonly MfsMember[]):
     home: '/',
     // `magic` creates files on the node where the process runs.
     magic: String(self),
-    // `selected` is followed by the kernel on behalf of the process that asks.
+    // `selected` is resolved by the kernel for the calling process.
     selected: `/proc/self/fd/${selectedDescriptor}`,
     lastexec: lastexecReason,
   };
   return {
     kind: 'directory',
-    // The list has only nodes that would answer, so that `ls -l /mfs` does not wait for the others.
+    // List only available nodes, so that `ls -l /mfs` does not hang.
     names: () => [...Object.keys(links), ...members().flatMap(({ id, isUp, nomfs }) => (id === self || (isUp && !nomfs) ? [String(id)] : []))],
     child(name) {
       const target = Object.hasOwn(links, name) ? links[name] : undefined;

@@ -1,19 +1,18 @@
-// Sends the kernel's NFS calls about files in /mfs to the node that has the files.
-// Calls about the directory /mfs itself are answered by this node.
+// Relays the kernel's NFS calls for /mfs to the node that owns the files. The /mfs directory itself is served locally.
 import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
 import { FarmError } from '../../base/errors.ts';
-import { handleBytes, ownerIn } from '../../nfs/handles.ts';
+import { handleBytes, handleOwner } from '../../nfs/handles.ts';
 import { claimedOwner, mountedPath, nfsProgram } from '../../nfs/routing.ts';
-import { type Failure, statusNumbers } from '../../nfs/status.ts';
-import { readLink, readNameAt, readRename } from '../../nfs/v3/arguments.ts';
+import { type ErrorStatus, statusNumbers } from '../../nfs/status.ts';
+import { readLink, readDirOpArgs, readRename } from '../../nfs/v3/arguments.ts';
 import { attributeBytes } from '../../nfs/v3/attributes.ts';
 import type { Body, Call, Reply } from '../../rpc/message.ts';
-import type { PassOn } from '../../rpc/program.ts';
+import type { CallForwarder } from '../../rpc/program.ts';
 import { writeFixedOpaque, writeOpaque } from '../../rpc/xdr.ts';
 import { ownerOf } from './owners.ts';
-import { refusedBody, refusedMount } from './refused.ts';
+import { refusedBody, refusedMount } from './error-replies.ts';
 
-/** Beginning of the paths that MOUNT offers for the roots of jobs: `/root/3` is the root of node 3. */
+/** MOUNT path prefix for job roots: `/root/3` is node 3's root. */
 export const rootsPath = '/root/';
 
 const procedures = { lookup: 3, rename: 14, link: 15 } as const;
@@ -24,7 +23,7 @@ export function nodeNumber(name: string): number | undefined {
   return /^[1-9]\d{0,4}$/.test(name) ? Number(name) : undefined;
 }
 
-interface RelayTo {
+interface RelayTargets {
   /**
    * Sends a call to a node and returns the reply. Rejects with `FarmError` `mfs.unreachable`, `mfs.refused` if the node does not share its files, or
    * `mfs.busy` if too many calls wait for it.
@@ -38,7 +37,7 @@ interface RelayTo {
   readonly writeTop: (writer: ByteWriter) => void;
 }
 
-export function relayingTo(to: RelayTo): PassOn {
+export function createNodeRelay(to: RelayTargets): CallForwarder {
   return (_peer, call, args, message) => {
     const { xid } = call;
     const path = mountedPath(call, new ByteReader(args.bytes, args.offset));
@@ -46,33 +45,33 @@ export function relayingTo(to: RelayTo): PassOn {
     const owner = claimedOwner(call, new ByteReader(args.bytes, args.offset));
     if (owner === undefined) return undefined;
     const { node, away } = ownerOf(owner);
-    if (isAcross(call, new ByteReader(args.bytes, args.offset), node)) return Promise.resolve(success(xid, refusedBody(call.procedure, 'XDEV')));
-    if (node !== 0) return answered(xid, to.forward(node, away, message), call.procedure);
+    if (isCrossNode(call, new ByteReader(args.bytes, args.offset), node)) return Promise.resolve(success(xid, refusedBody(call.procedure, 'XDEV')));
+    if (node !== 0) return relayReply(xid, to.forward(node, away, message), call.procedure);
     if (call.program !== nfsProgram || call.procedure !== procedures.lookup) return undefined;
-    const asked = nodeNumber(readNameAt(args).name);
-    return asked === undefined || !to.isKnown(asked) ? undefined : lookUpNode(to, xid, asked);
+    const target = nodeNumber(readDirOpArgs(args).name);
+    return target === undefined || !to.isKnown(target) ? undefined : lookUpNode(to, xid, target);
   };
 }
 
 const success = (xid: number, body: Body): Reply => ({ kind: 'success', xid, body });
 
-/** Returns true for a RENAME or LINK from one node to another. This is impossible, and a node cannot read the other's handles. */
-function isAcross({ procedure }: Call, args: ByteReader, node: number): boolean {
+/** Detects a RENAME or LINK between nodes, which cannot decode each other's handles. */
+function isCrossNode({ procedure }: Call, args: ByteReader, node: number): boolean {
   if (procedure !== procedures.rename && procedure !== procedures.link) return false;
   const second = procedure === procedures.rename ? readRename(args).to.directory : readLink(args).link.directory;
-  return second.length === handleBytes && ownerOf(ownerIn(second)).node !== node;
+  return second.length === handleBytes && ownerOf(handleOwner(second)).node !== node;
 }
 
-/** Status of a call that its node did not answer. After JUKEBOX, the kernel asks again some seconds later, and the program notices nothing. */
-type Unanswered = 'ACCES' | 'IO' | 'JUKEBOX';
+/** JUKEBOX makes the kernel retry transparently after a few seconds. */
+type RelayFailure = 'ACCES' | 'IO' | 'JUKEBOX';
 
-function statusFor(error: unknown): Unanswered {
+function statusFor(error: unknown): RelayFailure {
   if (!(error instanceof FarmError)) throw error;
   if (error.code === 'mfs.busy') return 'JUKEBOX';
   return error.code === 'mfs.refused' ? 'ACCES' : 'IO';
 }
 
-async function answered(xid: number, reply: Promise<Buffer>, procedure: number): Promise<Reply> {
+async function relayReply(xid: number, reply: Promise<Buffer>, procedure: number): Promise<Reply> {
   try {
     const message = await reply;
     if (message.length >= 8 && message.readUInt32BE(0) === xid) return { kind: 'relayed', xid, message };
@@ -82,7 +81,7 @@ async function answered(xid: number, reply: Promise<Buffer>, procedure: number):
   }
 }
 
-async function rootOf(to: RelayTo, node: number, away: boolean): Promise<Buffer | Unanswered> {
+async function rootOf(to: RelayTargets, node: number, away: boolean): Promise<Buffer | RelayFailure> {
   try {
     const root = await to.root(node, away);
     return root.length === handleBytes + attributeBytes ? root : 'IO';
@@ -91,11 +90,11 @@ async function rootOf(to: RelayTo, node: number, away: boolean): Promise<Buffer 
   }
 }
 
-async function lookUpNode(to: RelayTo, xid: number, node: number): Promise<Reply> {
+async function lookUpNode(to: RelayTargets, xid: number, node: number): Promise<Reply> {
   const root = await rootOf(to, node, false);
   return success(xid, {
     encode(writer) {
-      const status: Failure | 'OK' = typeof root === 'string' ? root : 'OK';
+      const status: ErrorStatus | 'OK' = typeof root === 'string' ? root : 'OK';
       writer.u32(statusNumbers[status]);
       if (typeof root !== 'string') {
         writeOpaque(writer, root.subarray(0, handleBytes));
@@ -107,7 +106,7 @@ async function lookUpNode(to: RelayTo, xid: number, node: number): Promise<Reply
   });
 }
 
-async function mountRoot(to: RelayTo, xid: number, name: string): Promise<Reply> {
+async function mountRoot(to: RelayTargets, xid: number, name: string): Promise<Reply> {
   const node = nodeNumber(name);
   const root = node === undefined || !to.isKnown(node) ? 'NOENT' : await rootOf(to, node, true);
   if (typeof root === 'string') return success(xid, refusedMount(root === 'JUKEBOX' ? 'IO' : root)); // MOUNT has no JUKEBOX

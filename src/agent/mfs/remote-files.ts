@@ -1,40 +1,38 @@
-// Carries NFS calls about another node's files over a link between two agents, several at once.
-// On the link are records as RFC 5531 11 defines them; each contains a number, by which the reply finds its call, and the message.
+// Multiplexes NFS calls over the link between two agents. Each record (RFC 5531 11) holds a request number and a message.
 import type { Duplex } from 'node:stream';
 import { ByteWriter } from '../../base/bytes.ts';
-import { FarmError, sentence, WireError } from '../../base/errors.ts';
+import { FarmError, errorMessage, WireError } from '../../base/errors.ts';
 import { lastFragment, RecordReader } from '../../rpc/record.ts';
 
-/** Largest record, in bytes: room for a WRITE, a READ's reply and the longest listing, each with its header. */
-const recordBytes = 1024 * 1024 + 4096 + 4;
+/** Fits a WRITE, a READ reply or the largest listing, with headers. */
+const maxRecordBytes = 1024 * 1024 + 4096 + 4;
 
-/** Number of calls of one stream that may be under way; more are neither sent nor read. Each may have a whole record in memory, twice. */
-const inFlightMax = 8;
+/** Per stream. Each call may hold two copies of a full record in memory. */
+const maxInFlight = 8;
 
-/** Pause between two tries to reach a node, in milliseconds. */
-const pause = 200;
+const reconnectDelayMs = 200;
 
-/** Largest message, in bytes, that is copied behind its header. Two writes would be two records of TLS, which cost more than copying some KiB. */
-const copiedBytes = 16 * 1024;
+/** Smaller messages are copied after their header, which is cheaper than a second TLS record. */
+const maxCopyBytes = 16 * 1024;
 
 function send(stream: Duplex, number: number, message: Buffer): boolean {
-  const header = new ByteWriter(message.length <= copiedBytes ? message.length + 8 : 8);
+  const header = new ByteWriter(message.length <= maxCopyBytes ? message.length + 8 : 8);
   header.u32((lastFragment | (message.length + 4)) >>> 0);
   header.u32(number);
-  if (message.length <= copiedBytes) {
+  if (message.length <= maxCopyBytes) {
     header.put(message);
     return stream.write(header.bytes());
   }
   stream.cork();
   stream.write(header.bytes());
-  const goesOn = stream.write(message);
+  const canWriteMore = stream.write(message);
   stream.uncork();
-  return goesOn;
+  return canWriteMore;
 }
 
-/** Reads records from a stream and calls `take` for each. Pauses the stream while `full` returns true; `pump` goes on. */
-function onMessages(stream: Duplex, take: (number: number, message: Buffer) => void, full: () => boolean): { readonly pump: () => void } {
-  const records = new RecordReader(recordBytes);
+/** Calls `onMessage` for each record. Pauses while `full` returns true; call `pump` to resume. */
+function onMessages(stream: Duplex, onMessage: (number: number, message: Buffer) => void, full: () => boolean): { readonly pump: () => void } {
+  const records = new RecordReader(maxRecordBytes);
   const pump = () => {
     try {
       while (!full() && !stream.destroyed) {
@@ -44,7 +42,7 @@ function onMessages(stream: Duplex, take: (number: number, message: Buffer) => v
           return;
         }
         if (record.length < 4) throw new WireError('mfs.record', 0, 'a record without a number');
-        take(record.readUInt32BE(0), record.subarray(4));
+        onMessage(record.readUInt32BE(0), record.subarray(4));
       }
       stream.pause();
     } catch (error) {
@@ -60,12 +58,12 @@ function onMessages(stream: Duplex, take: (number: number, message: Buffer) => v
   return { pump };
 }
 
-/** Answers the calls that arrive on a stream. An empty message asks for the handle of the root. */
+/** Serves calls on a stream. An empty message requests the root handle. */
 export function serveCalls(stream: Duplex, answer: (message: Buffer) => Promise<Buffer>): void {
   let inFlight = 0;
-  stream.on('error', () => stream.destroy()); // the other node went away; its 'close' follows
+  stream.on('error', () => stream.destroy()); // the peer disconnected; 'close' follows
   stream.on('end', () => stream.end());
-  const full = () => inFlight >= inFlightMax || stream.writableNeedDrain;
+  const full = () => inFlight >= maxInFlight || stream.writableNeedDrain;
   const { pump } = onMessages(
     stream,
     (number, message) => {
@@ -76,7 +74,7 @@ export function serveCalls(stream: Duplex, answer: (message: Buffer) => Promise<
           if (!stream.destroyed) send(stream, number, reply);
           pump();
         },
-        () => stream.destroy(), // what cannot be answered is asked again on the next stream
+        () => stream.destroy(), // the client retransmits on a new stream
       );
     },
     full,
@@ -84,7 +82,7 @@ export function serveCalls(stream: Duplex, answer: (message: Buffer) => Promise<
   stream.on('drain', pump);
 }
 
-interface Waiting {
+interface PendingCall {
   readonly message: Buffer;
   /** The stream on which the call was sent last. */
   stream: Duplex | undefined;
@@ -94,40 +92,34 @@ interface Waiting {
 }
 
 /** Times in milliseconds. */
-interface Patience {
-  /** Time that a call waits for its answer. */
+interface Timeouts {
+  /** Reply timeout. */
   readonly call: number;
-  /**
-   * Time without any answer after which a node counts as silent. Then only `inFlightMax` calls go on waiting; the others are refused, to make room for
-   * calls to other nodes.
-   */
+  /** After this long without any reply, calls beyond `maxInFlight` are rejected, so that they do not starve calls to other nodes. */
   readonly silence: number;
 }
 
-/**
- * The files of another node. Connects with the first call. When a stream ends, the calls without an answer are sent again on the next stream, byte for
- * byte, so that the other node's reply cache recognises them and does each once.
- */
+/** Client for another node's files; connects on first use. After a reconnect, pending calls are retransmitted byte for byte, so that the peer's reply cache executes each once. */
 export class RemoteFiles {
   private readonly open: () => Promise<Duplex>;
-  private readonly patience: Patience;
-  /** Calls without an answer, the oldest first; only the first `inFlightMax` of them are sent. */
-  private readonly waiting = new Map<number, Waiting>();
+  private readonly timeoutMs: Timeouts;
+  /** Pending calls, oldest first. Only the first `maxInFlight` are sent. */
+  private readonly waiting = new Map<number, PendingCall>();
   private stream: Duplex | undefined;
   private connecting = false;
   private number = 0;
   private closed = false;
   private retry: NodeJS.Timeout | undefined;
-  private quiet: NodeJS.Timeout | undefined;
-  private heardAt = 0;
-  private why = 'it does not answer';
+  private silenceTimer: NodeJS.Timeout | undefined;
+  private lastReplyAt = 0;
+  private lastError = 'it does not answer';
 
-  constructor(open: () => Promise<Duplex>, patience: Patience) {
+  constructor(open: () => Promise<Duplex>, timeouts: Timeouts) {
     this.open = open;
-    this.patience = patience;
+    this.timeoutMs = timeouts;
   }
 
-  /** Number of calls that have no answer yet. */
+  /** Number of pending calls. */
   get size(): number {
     return this.waiting.size;
   }
@@ -143,51 +135,51 @@ export class RemoteFiles {
     return new Promise<Buffer>((settle, refuse) => {
       const timer = setTimeout(() => {
         this.refuse(number);
-        this.stream?.destroy(); // the connection may be cut without notice; the other calls are sent on a new one
-      }, this.patience.call);
-      if (this.waiting.size === 0) this.heardAt = performance.now();
+        this.stream?.destroy(); // the connection may be dead; other calls retry on a new one
+      }, this.timeoutMs.call);
+      if (this.waiting.size === 0) this.lastReplyAt = performance.now();
       this.waiting.set(number, { message, settle, refuse, timer, stream: undefined });
       if (this.stream === undefined) void this.connect();
-      this.sendFirst();
-      if (this.quiet === undefined) this.makeRoom();
+      this.sendOldest();
+      if (this.silenceTimer === undefined) this.shedQueuedCalls();
     });
   }
 
-  private sendFirst(): void {
+  private sendOldest(): void {
     const { stream } = this;
     let count = 0;
-    for (const [number, asked] of this.waiting) {
+    for (const [number, pending] of this.waiting) {
       count += 1;
-      if (stream === undefined || count > inFlightMax) return;
-      if (asked.stream === stream) continue;
-      asked.stream = stream;
-      send(stream, number, asked.message);
+      if (stream === undefined || count > maxInFlight) return;
+      if (pending.stream === stream) continue;
+      pending.stream = stream;
+      send(stream, number, pending.message);
     }
   }
 
-  /** Refuses the calls that are not sent yet if the node is silent. */
-  private makeRoom(): void {
-    this.quiet = undefined;
-    if (this.waiting.size <= inFlightMax) return;
-    const left = this.heardAt + this.patience.silence - performance.now();
-    if (left > 0) this.quiet = setTimeout(() => this.makeRoom(), left).unref();
-    else for (const number of [...this.waiting.keys()].slice(inFlightMax)) this.refuse(number, new FarmError('mfs.busy', 'enough calls wait for this node'));
+  /** Rejects unsent calls if the node is silent. */
+  private shedQueuedCalls(): void {
+    this.silenceTimer = undefined;
+    if (this.waiting.size <= maxInFlight) return;
+    const left = this.lastReplyAt + this.timeoutMs.silence - performance.now();
+    if (left > 0) this.silenceTimer = setTimeout(() => this.shedQueuedCalls(), left).unref();
+    else for (const number of [...this.waiting.keys()].slice(maxInFlight)) this.refuse(number, new FarmError('mfs.busy', 'too many calls are waiting for this node'));
   }
 
   close(): void {
     this.closed = true;
     clearTimeout(this.retry);
-    this.why = 'the agent is ending';
+    this.lastError = 'the agent is ending';
     for (const number of [...this.waiting.keys()]) this.refuse(number);
     this.stream?.destroy();
   }
 
-  private refuse(number: number, error = new FarmError('mfs.unreachable', `the node's files cannot be reached: ${this.why}`)): void {
-    const asked = this.waiting.get(number);
-    if (asked === undefined) return;
+  private refuse(number: number, error = new FarmError('mfs.unreachable', `the node's files cannot be reached: ${this.lastError}`)): void {
+    const pending = this.waiting.get(number);
+    if (pending === undefined) return;
     this.waiting.delete(number);
-    clearTimeout(asked.timer);
-    asked.refuse(error);
+    clearTimeout(pending.timer);
+    pending.refuse(error);
   }
 
   private async connect(): Promise<void> {
@@ -200,44 +192,44 @@ export class RemoteFiles {
       else this.connected(stream);
     } catch (error) {
       this.connecting = false;
-      this.why = sentence(error);
-      this.again();
+      this.lastError = errorMessage(error);
+      this.scheduleReconnect();
     }
   }
 
   private connected(stream: Duplex): void {
     this.stream = stream;
-    this.why = 'it does not answer';
+    this.lastError = 'it does not answer';
     stream.on('error', (error) => {
-      this.why = sentence(error);
+      this.lastError = errorMessage(error);
       stream.destroy();
     });
     stream.on('end', () => stream.destroy());
     stream.on('close', () => {
       if (this.stream === stream) this.stream = undefined;
-      this.again();
+      this.scheduleReconnect();
     });
     onMessages(
       stream,
       (number, reply) => {
-        const asked = this.waiting.get(number);
-        this.heardAt = performance.now();
-        if (asked === undefined) return; // the call was given up before
+        const pending = this.waiting.get(number);
+        this.lastReplyAt = performance.now();
+        if (pending === undefined) return; // already timed out
         this.waiting.delete(number);
-        clearTimeout(asked.timer);
-        asked.settle(reply);
-        this.sendFirst();
+        clearTimeout(pending.timer);
+        pending.settle(reply);
+        this.sendOldest();
       },
       () => false,
     );
-    this.sendFirst();
+    this.sendOldest();
   }
 
-  private again(): void {
+  private scheduleReconnect(): void {
     if (this.waiting.size === 0 || this.closed || this.retry !== undefined) return;
     this.retry = setTimeout(() => {
       this.retry = undefined;
       if (this.waiting.size > 0 && this.stream === undefined) void this.connect();
-    }, pause);
+    }, reconnectDelayMs);
   }
 }

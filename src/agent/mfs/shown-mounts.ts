@@ -11,7 +11,7 @@ interface Mount {
   readonly device: string;
   /** The directory of the file system that is mounted. */
   readonly root: string;
-  /** The mount point, one character a byte, as all paths of trees. */
+  /** Mount point in latin1, like all tree paths. */
   readonly at: string;
   readonly type: string;
   /** The device, or for NFS `SERVER:PATH`. */
@@ -20,31 +20,28 @@ interface Mount {
   readonly options: string;
 }
 
-/** A mount as other nodes see it: with its files, or as an empty directory if its file system is not for files (proc, sysfs). */
+/** A mount as peers see it. Pseudo file systems (proc, sysfs) appear as empty directories. */
 export interface ShownMount {
   readonly at: string;
   /** Index of the shown mount that contains this one; undefined for the first, which is the top. */
   readonly parent: number | undefined;
   readonly content: 'files' | 'nothing';
-  /** The file system never uses an inode number again, so objects need no time of birth to be told apart. */
+  /** Inode numbers are never reused, so identity does not need the birth time. */
   readonly unborn: boolean;
   /** Locks are taken at an NFS server, for which flock(2) and fcntl(2) are the same. */
   readonly hasOneKindOfLock: boolean;
-  /** For a shared path: whom its server takes this node's users for. Other nodes' callers have to be the same there. */
+  /** For a shared path, the server's squashing rules, which must also apply to peers. */
   readonly access: Access;
   readonly acls: AclSource | 'none';
   /** Changes when something else is mounted there. */
   readonly stamp: string;
 }
 
-/**
- * File systems whose files are shown. The others are views of the kernel (proc, sysfs, cgroup2), depend on a program that may not answer (fuse, autofs), or
- * were never tried.
- */
-const local: readonly string[] = ['btrfs', 'erofs', 'ext2', 'ext3', 'ext4', 'f2fs', 'iso9660', 'overlay', 'ramfs', 'rootfs', 'squashfs', 'tmpfs', 'xfs'];
+/** Other types are kernel views (proc, sysfs, cgroup2), may hang on a helper (fuse, autofs), or are untested. */
+const exportedFsTypes: readonly string[] = ['btrfs', 'erofs', 'ext2', 'ext3', 'ext4', 'f2fs', 'iso9660', 'overlay', 'ramfs', 'rootfs', 'squashfs', 'tmpfs', 'xfs'];
 
-/** File systems that never use an inode number again: read-only ones, and those that count upwards. */
-const unborn: readonly string[] = ['erofs', 'iso9660', 'nfs', 'overlay', 'ramfs', 'rootfs', 'squashfs', 'tmpfs'];
+/** These never reuse inode numbers: they are read-only or allocate sequentially. */
+const stableInodeFsTypes: readonly string[] = ['erofs', 'iso9660', 'nfs', 'overlay', 'ramfs', 'rootfs', 'squashfs', 'tmpfs'];
 
 export function parseMounts(mountinfo: string): readonly Mount[] {
   return mountinfo.split('\n').flatMap((line) => {
@@ -52,12 +49,12 @@ export function parseMounts(mountinfo: string): readonly Mount[] {
     const [id, parent, device, root, at] = before.split(' ');
     const [type, source, options] = after.split(' ');
     if (id === undefined || parent === undefined || device === undefined || root === undefined || at === undefined || type === undefined) return [];
-    return [{ id: Number(id), parent: Number(parent), device, root: plain(root), at: plain(at), type, source: plain(source ?? ''), options: options ?? '' }];
+    return [{ id: Number(id), parent: Number(parent), device, root: unescapePath(root), at: unescapePath(at), type, source: unescapePath(source ?? ''), options: options ?? '' }];
   });
 }
 
 /** Decodes a path of proc_pid_mountinfo(5), which has blanks, tabs, newlines and backslashes in octal. */
-function plain(text: string): string {
+function unescapePath(text: string): string {
   return text.replace(/\\([0-7]{3})/g, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 8)));
 }
 
@@ -76,30 +73,27 @@ function visible(mounts: readonly Mount[]): readonly Mount[] {
   const hidden = (mount: Mount, depth = 0): boolean => {
     const parent = byId.get(mount.parent);
     if (parent === undefined || parent === mount || depth > mounts.length) return false;
-    // A mount at the same place as its parent covers the parent on purpose. If anything else covers the parent, this mount is hidden too.
+    // Covering its own parent does not hide a mount, but anything else covering the parent does.
     return (parent.at !== mount.at && covered(parent)) || hidden(parent, depth + 1);
   };
   return mounts.filter((mount) => !covered(mount) && !hidden(mount));
 }
 
-/** Returns the reason why other nodes see no files of this node's root, or undefined if they do. images/initramfs/init mounts a root in memory. */
+/** Returns why peers cannot see this node's root, if so. Concerns the RAM root mounted by images/initramfs/init. */
 export function whyRootIsHidden(mounts: readonly Mount[]): string | undefined {
   const options = mounts.findLast(({ at }) => at === '/')?.options.split(',') ?? [];
   if (!options.includes('lowerdir=/run/farm/below') || options.includes('xino=on')) return undefined;
   return 'its home has `root: ram` and an old image, whose files other nodes cannot see: run farm image build, and boot that node again';
 }
 
-/**
- * Returns the mounts to show below `top`, parents first. NFS mounts are shown only if they are shared paths or come from the server of the root: the farm's
- * server never gives a file's number to another file. This also leaves out `/mfs`, `/hpc` and the roots of jobs, which this node's own agent serves.
- */
+/** Returns the mounts to export below `top`, parents first. NFS mounts qualify only as shared paths or if from the root's server, since the farm server never reuses file ids. That excludes the agent's own `/mfs`, `/hpc` and job roots. */
 export function shownMounts(mounts: readonly Mount[], top: string, shared: SharedPaths = new Map()): readonly ShownMount[] {
   const seen = visible(mounts);
   const root = seen.find(({ at }) => at === '/');
   const server = root?.type === 'nfs' ? addressOf(root) : undefined;
   const rulesOf = ({ source }: Mount) => [...shared].find(([path]) => source === path || isBelow(source, path))?.[1];
-  const isFarms = (mount: Mount): boolean => rulesOf(mount) !== undefined || (server !== undefined && addressOf(mount) === server);
-  const isForFiles = (mount: Mount): boolean => local.includes(mount.type) || (mount.type === 'nfs' && isFarms(mount));
+  const isFromFarmServer = (mount: Mount): boolean => rulesOf(mount) !== undefined || (server !== undefined && addressOf(mount) === server);
+  const isForFiles = (mount: Mount): boolean => exportedFsTypes.includes(mount.type) || (mount.type === 'nfs' && isFromFarmServer(mount));
   // A node's private root has no ACLs.
   const aclsOf = ({ type, device }: Mount): ShownMount['acls'] => (type !== 'nfs' ? 'local' : device === root?.device ? 'none' : 'remote');
   const holder = seen
@@ -128,5 +122,5 @@ function addressOf({ options }: Mount): string | undefined {
 
 function traitsOf({ id, device, root, type, options }: Mount): Pick<ShownMount, 'unborn' | 'hasOneKindOfLock' | 'stamp'> {
   const hasOneKindOfLock = type === 'nfs' && options.split(',').includes('local_lock=none') && !options.split(',').includes('nolock');
-  return { unborn: unborn.includes(type), hasOneKindOfLock, stamp: `${id} ${device} ${type} ${root}` };
+  return { unborn: stableInodeFsTypes.includes(type), hasOneKindOfLock, stamp: `${id} ${device} ${type} ${root}` };
 }

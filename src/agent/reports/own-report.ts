@@ -1,9 +1,9 @@
-// Composes the reports of this node to the server: its own state, and what it knows of the other members.
+// Builds this node's reports to the server: its own state and its view of the cluster.
 import type { Measures } from '../../cluster/entry.ts';
-import { choicesIn } from '../../cluster/instructions.ts';
+import { dispatchFeaturesIn } from '../../cluster/cpu-features.ts';
 import type { MemberTable } from '../../cluster/members.ts';
 import type { AgentReport } from '../../cluster/messages/server/report.ts';
-import { reportMembers, reportSeen } from '../../cluster/reported.ts';
+import { reportMembers, reportSeen } from '../../cluster/member-reports.ts';
 import { ownFeatures } from '../jobs/job/versions.ts';
 import { ownHardware } from '../machine/hardware.ts';
 import { uptime } from '../machine/sample.ts';
@@ -14,11 +14,11 @@ export type OwnPart = Pick<
   'name' | 'id' | 'stage' | 'system' | 'failedUnits' | 'linkSpeed' | 'takesJobs' | 'people' | 'jobs' | 'cpus' | 'version'
 >;
 
-/** Returns a function that composes the next report. Each report goes on with the members that the last one had no room for. */
+/** Returns a report builder. Members that do not fit are continued in the next report. */
 export function reportComposer(now: () => number): (own: OwnPart, measures: Measures | undefined, table: MemberTable) => AgentReport {
   let lastSeen = 0;
   const hardware = ownHardware();
-  const instructions = process.arch === 'x64' && { instructions: choicesIn(ownFeatures()) };
+  const instructions = process.arch === 'x64' && { instructions: dispatchFeaturesIn(ownFeatures()) };
   return (own, measures, table) => {
     const { free = 0, total = 0 } = measures?.memory ?? {};
     const seen = reportSeen(table, lastSeen, now());

@@ -1,18 +1,16 @@
-// Reports the state of this node to the server: soon after each change, and regularly as a sign of life.
-// While there is no server, the reports go on with longer pauses.
+// Reports this node's state to the server after each change and as a heartbeat. Backs off while the server is down.
 import { request } from 'node:http';
-import { sentence, systemCode } from '../../base/errors.ts';
+import { errorMessage, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import { ordersBytesMax } from '../../cluster/messages/server/orders.ts';
+import { maxCommandsBytes } from '../../cluster/messages/server/ctl-commands.ts';
 import { type AgentReport, reportPath } from '../../cluster/messages/server/report.ts';
 import { nonceHeader, signatureHeader, signReport, staleNonceStatus } from '../../cluster/messages/server/signature.ts';
 
-/** Time for the server to answer a report, in milliseconds. */
-const answerTimeout = 3000;
-/** Longest pause while there is no server, in report intervals. The pauses grow so that 1,000 nodes do not flood a server that comes back. */
-const backOffMax = 6;
-/** Changes within this part of a report interval (one fifth) share one report. */
-const gatherPart = 5;
+const responseTimeoutMs = 3000;
+/** Backoff keeps 1,000 nodes from flooding a recovering server. */
+const maxBackoffIntervals = 6;
+/** Changes within a fifth of the interval share one report. */
+const coalesceDivisor = 5;
 
 export interface ReporterOptions {
   readonly server: string;
@@ -22,22 +20,20 @@ export interface ReporterOptions {
   readonly report: () => AgentReport;
   /** Returns the cluster's key, which signs the reports. */
   readonly key: () => Buffer;
-  /** Called with the body of each answer, in which the server may have orders. */
+  /** Receives each response body, which may contain commands. */
   readonly answered?: (body: string) => void;
   readonly log: Log;
 }
 
-/**
- * Returns the pause after the nth failure in a row, in milliseconds. It doubles each time up to a limit; `random` (0 to 1) then takes away up to half of it.
- */
+/** Returns a capped exponential delay in milliseconds. `random` (0 to 1) subtracts up to half as jitter. */
 export function backOff(failures: number, interval: number, random: number): number {
-  return Math.min((interval / gatherPart) * 2 ** (failures - 1), interval * backOffMax) * (1 - random / 2);
+  return Math.min((interval / coalesceDivisor) * 2 ** (failures - 1), interval * maxBackoffIntervals) * (1 - random / 2);
 }
 
-/** Sends a report at once, and goes on until `farewell`. */
+/** Reports at once, then periodically until `sendFinal`. */
 export class Reporter {
-  /** Settles when the first report was answered, or has failed. */
-  readonly begun: Promise<void>;
+  /** Resolves when the first report has succeeded or failed. */
+  readonly firstReport: Promise<void>;
   private readonly options: ReporterOptions;
   private readonly coalesceMs: number;
   private timer: NodeJS.Timeout | undefined;
@@ -50,8 +46,8 @@ export class Reporter {
 
   constructor(options: ReporterOptions) {
     this.options = options;
-    this.coalesceMs = options.interval / gatherPart;
-    this.begun = this.send();
+    this.coalesceMs = options.interval / coalesceDivisor;
+    this.firstReport = this.send();
   }
 
   /** Reports soon, because something has changed. */
@@ -60,15 +56,15 @@ export class Reporter {
     if (this.inFlight === undefined && this.failures === 0) this.schedule(Math.max(0, this.sentAt + this.coalesceMs - performance.now()));
   }
 
-  /** Sends one last report. Settles when it was answered or refused, or after `timeout` milliseconds. */
-  async farewell(timeout: number): Promise<void> {
+  /** Stops reporting after one last report, waiting at most `timeout` milliseconds. */
+  async sendFinal(timeout: number): Promise<void> {
     this.isStopped = true;
     clearTimeout(this.timer);
     this.inFlight?.abort();
     try {
       await this.deliver(timeout, undefined);
     } catch (error) {
-      this.options.log('warn', 'report.failed', { server: `${this.options.server}:${this.options.port}`, reason: sentence(error) });
+      this.options.log('warn', 'report.failed', { server: `${this.options.server}:${this.options.port}`, reason: errorMessage(error) });
     }
   }
 
@@ -92,13 +88,13 @@ export class Reporter {
     this.hasChanges = false;
     this.sentAt = performance.now();
     try {
-      await this.deliver(answerTimeout, abort.signal);
+      await this.deliver(responseTimeoutMs, abort.signal);
       if (this.failures > 0) this.options.log('info', 'report.resumed', { after: this.failures });
       this.failures = 0;
     } catch (error) {
       this.failures += 1;
       if (this.failures === 1 && !this.isStopped)
-        this.options.log('warn', 'report.failed', { server: `${this.options.server}:${this.options.port}`, reason: sentence(error) });
+        this.options.log('warn', 'report.failed', { server: `${this.options.server}:${this.options.port}`, reason: errorMessage(error) });
     }
     this.inFlight = undefined;
     this.schedule(this.failures > 0 ? backOff(this.failures, this.options.interval, Math.random()) : this.hasChanges ? this.coalesceMs : this.options.interval);
@@ -123,14 +119,14 @@ function post(options: ReporterOptions, nonce: string, timeout: number, signal: 
   const limit = AbortSignal.timeout(timeout);
   const either = signal === undefined ? limit : AbortSignal.any([limit, signal]);
   return new Promise((resolve, reject) => {
-    const call = request({ host: options.server, port: options.port, path: reportPath, method: 'POST', headers, agent: false, signal: either }, (answer) => {
+    const call = request({ host: options.server, port: options.port, path: reportPath, method: 'POST', headers, agent: false, signal: either }, (response) => {
       let text = '';
-      answer.setEncoding('utf8').on('data', (chunk: string) => {
+      response.setEncoding('utf8').on('data', (chunk: string) => {
         text += chunk;
-        if (text.length > ordersBytesMax) answer.destroy(new Error('the answer does not end'));
+        if (text.length > maxCommandsBytes) response.destroy(new Error('the response is too long'));
       });
-      answer.on('error', reject);
-      answer.on('end', () => resolve({ status: answer.statusCode ?? 0, nonce: String(answer.headers[nonceHeader] ?? ''), text }));
+      response.on('error', reject);
+      response.on('end', () => resolve({ status: response.statusCode ?? 0, nonce: String(response.headers[nonceHeader] ?? ''), text }));
     });
     call.on('error', (error) => reject(systemCode(error) === 'ABORT_ERR' ? new Error(`no answer within ${timeout} ms`) : error));
     call.end(body);

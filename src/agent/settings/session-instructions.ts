@@ -1,21 +1,20 @@
-// Lets sessions begin with only the instructions that all nodes have, so that their programs can go to the oldest PC: pam_env.conf(5).
-// The file is not touched in a farm of equal processors.
+// Restricts login sessions, through pam_env.conf(5), to the instructions common to all nodes, so that their programs can migrate anywhere. Does nothing if all CPUs are alike.
 import { readFile, rename, writeFile } from 'node:fs/promises';
-import { sentence } from '../../base/errors.ts';
+import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import { commonIn, tunablesFor } from '../../cluster/instructions.ts';
+import { parseCommonFeatures, tunablesFor } from '../../cluster/cpu-features.ts';
 
 const mark = '# farm-agent writes the next line: the processors of this farm differ.\n';
 
 export interface SessionOptions {
-  /** False if programs of sessions are not adopted; they keep all instructions then. */
+  /** If false, sessions stay unrestricted. */
   readonly isAdopting: boolean;
   readonly log: Log;
   readonly path?: string;
 }
 
-/** Returns a function that takes the body of each answer to a report, and settles when the file agrees with it. The function never rejects. */
-export function sessionInstructions({ isAdopting, log, path = '/etc/security/pam_env.conf' }: SessionOptions): (answer: string) => Promise<void> {
+/** Returns a handler that updates the file from each report response. It never rejects. */
+export function sessionInstructions({ isAdopting, log, path = '/etc/security/pam_env.conf' }: SessionOptions): (response: string) => Promise<void> {
   let written: string | undefined;
   let writing = Promise.resolve();
 
@@ -28,21 +27,21 @@ export function sessionInstructions({ isAdopting, log, path = '/etc/security/pam
     log('info', 'sessions.instructions', { file: path, limited: lines !== '' });
   }
 
-  return (answer) => {
-    const common = commonIn(answer);
+  return (response) => {
+    const common = parseCommonFeatures(response);
     if (common === undefined) return writing;
-    // The oldest PC has the line too: its jobs start programs on newer ones.
+    // Needed on the oldest PC too, since its jobs start programs on newer ones.
     const lines = isAdopting && common !== 'all' ? `${mark}GLIBC_TUNABLES DEFAULT=${tunablesFor(common)}\n` : '';
     if (lines === written) return writing;
     written = lines;
     writing = writing
       .then(() => write(lines))
-      .catch((error: unknown) => log(lines === '' ? 'debug' : 'warn', 'sessions.unchanged', { file: path, reason: sentence(error) }));
+      .catch((error: unknown) => log(lines === '' ? 'debug' : 'warn', 'sessions.unchanged', { file: path, reason: errorMessage(error) }));
     return writing;
   };
 }
 
-/** Puts the agent's lines first, in the place of its old ones: a later line of the administrator for the same variable wins. */
+/** Replaces the agent's lines, placing them first so that the administrator's take precedence. */
 function withLines(text: string, lines: string): string {
   const at = text.indexOf(mark);
   return lines + (at < 0 ? text : text.slice(0, at) + text.slice(at + mark.length).replace(/^GLIBC_TUNABLES .*\n?/, ''));

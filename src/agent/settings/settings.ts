@@ -1,12 +1,12 @@
-// Reads the agent's options, and takes missing ones from /run/farm/boot.env, which the boot of this node wrote.
+// Parses the agent's options, with defaults from /run/farm/boot.env, which is written at boot.
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { parseArgs } from 'node:util';
 import { type Ipv4, ipv4, parseIpv4 } from '../../base/addresses.ts';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { isClusterName } from '../../cluster/gossip.ts';
-import { helloAddressesMax } from '../../cluster/hello.ts';
-import { reportInterval } from '../../cluster/messages/server/report.ts';
+import { maxHelloAddresses } from '../../cluster/hello.ts';
+import { reportIntervalMs } from '../../cluster/messages/server/report.ts';
 
 /** UDP port on which openMosix's information daemon listened. */
 const defaultClusterPort = 5428;
@@ -15,34 +15,34 @@ const defaultCluster = 'farm';
 const defaultKeyPath = '/etc/farm/key';
 const defaultBootEnv = '/run/farm/boot.env';
 export const defaultSocketPath = '/run/farm/agent.sock';
-/** Pause between two rounds, in milliseconds: openMosix's pace. */
+/** Gossip interval in milliseconds, as in openMosix. */
 const defaultInterval = 1000;
 const defaultStateDirectory = '/var/lib/farm/agent';
 const defaultConfigPath = '/etc/openmosix/openmosix.config';
 /** UDP port of discovery, next to the cluster's own. */
 const defaultHelloPort = 5429;
 const defaultHpcMount = '/hpc';
-/** Bytes that are read of a boot.env, which has six short lines, or of an openmosix.config, which has not many more. */
-const bootEnvBytesMax = 64 * 1024;
+/** Ample for boot.env (six lines) and openmosix.config. */
+const maxEnvFileBytes = 64 * 1024;
 
 export interface Settings {
-  /** Path of openmosix.map; undefined to take the first of the usual places. */
+  /** Path of openmosix.map; undefined searches the default locations. */
   readonly mapPath: string | undefined;
   readonly keyPath: string;
   /** Address or name of the farm's HTTP server. */
   readonly server: string;
   readonly serverPort: number;
-  /** Interface of the cluster network that an option names, so it must exist. */
+  /** From --interface; must exist. */
   readonly interface: string | undefined;
-  /** Address of this node that an option names, so it must be in the map. */
+  /** From --address; must be in the map. */
   readonly address: Ipv4 | undefined;
   /** Interface and address that the boot used; udev may have renamed the interface since. */
   readonly booted: { readonly interface: string | undefined; readonly address: Ipv4 | undefined };
   readonly cluster: string;
   readonly clusterPort: number;
-  /** Pause between two rounds of gossip, in milliseconds. */
+  /** Gossip interval in milliseconds. */
   readonly interval: number;
-  /** Pause between two reports to the server, in milliseconds. */
+  /** In milliseconds. */
   readonly reportInterval: number;
   readonly socketPath: string;
   /** Directory with the state that survives a restart. */
@@ -51,9 +51,9 @@ export interface Settings {
   readonly config: ReadonlyMap<string, string>;
   /** Use of discovery to find the other nodes: `fallback` means only if there is no valid map. */
   readonly discovery: 'always' | 'fallback' | 'never';
-  /** Options of discovery, as omdiscd had them. With no interface, discovery uses the one that the node booted from, or else that of the default route. */
+  /** Discovery options, as in omdiscd. The default interface is the boot interface, else that of the default route. */
   readonly discover: { readonly interfaces: readonly string[]; readonly ttl: number | undefined; readonly seeds: readonly Ipv4[]; readonly port: number };
-  /** Directory where the API as files is mounted; undefined if it is not served. */
+  /** Where /hpc is mounted; undefined disables it. */
   readonly hpc: { readonly mountPoint: string; readonly port: number | undefined } | undefined;
   /** Host name of this node. */
   readonly name: string;
@@ -71,13 +71,13 @@ export const usage = `Usage: farm-agent [options]                           run 
   --cluster NAME           the cluster's name (FARM_CLUSTER, ${defaultCluster})
   --cluster-port PORT      UDP port of the announcements, the same on all nodes (${defaultClusterPort})
   --interval MS            between rounds of announcements, the same on all nodes (${defaultInterval})
-  --report-interval MS     between reports to the server (${reportInterval})
+  --report-interval MS     between reports to the server (${reportIntervalMs})
   --socket FILE            where status finds the agent (${defaultSocketPath})
   --boot-env FILE          what the boot of this node left (${defaultBootEnv})
   --state-dir DIRECTORY    what the agent keeps across restarts (${defaultStateDirectory})
   --config FILE            openmosix.config (${defaultConfigPath})
   --discover               find the other nodes without a map, even if there is one (AUTODISC=1); without a valid map this is done anyway
-  --interfaces IF[,IF...]  where to call out: 1 to ${helloAddressesMax} interfaces (AUTODISCIF, else the one it booted from, else that of the default route)
+  --interfaces IF[,IF...]  where to call out: 1 to ${maxHelloAddresses} interfaces (AUTODISCIF, else the one it booted from, else that of the default route)
   --multicast-ttl N        multicast is routed N hops far; only the first interface calls, the addresses of the others are aliases
   --seed ADDRESS[,...]     nodes to call directly, where multicast does not get through
   --hello-port PORT        UDP port of the calls (${defaultHelloPort})
@@ -95,7 +95,7 @@ const options = {
   cluster: { type: 'string' },
   'cluster-port': { type: 'string', default: String(defaultClusterPort) },
   interval: { type: 'string', default: String(defaultInterval) },
-  'report-interval': { type: 'string', default: String(reportInterval) },
+  'report-interval': { type: 'string', default: String(reportIntervalMs) },
   socket: { type: 'string', default: defaultSocketPath },
   'boot-env': { type: 'string', default: defaultBootEnv },
   'state-dir': { type: 'string', default: defaultStateDirectory },
@@ -131,51 +131,50 @@ export function readSettings(args: readonly string[]): Settings {
     mapPath: values.map,
     keyPath: values['key-file'],
     server: serverHost,
-    serverPort: whole('--port', values.port ?? serverPort ?? String(defaultServerPort), 65535),
+    serverPort: parsePositiveInteger('--port', values.port ?? serverPort ?? String(defaultServerPort), 65535),
     interface: values.interface,
     address: values.address === undefined ? undefined : ipv4(values.address),
     booted: { interface: boot.get('FARM_INTERFACE'), address: parseIpv4(boot.get('FARM_ADDRESS') ?? '') },
     cluster,
-    clusterPort: whole('--cluster-port', values['cluster-port'], 65535),
-    interval: whole('--interval', values.interval, 3_600_000),
-    reportInterval: whole('--report-interval', values['report-interval'], 3_600_000),
+    clusterPort: parsePositiveInteger('--cluster-port', values['cluster-port'], 65535),
+    interval: parsePositiveInteger('--interval', values.interval, 3_600_000),
+    reportInterval: parsePositiveInteger('--report-interval', values['report-interval'], 3_600_000),
     socketPath: values.socket,
     stateDirectory: values['state-dir'],
     config,
-    // A map that an option names must be there and be right.
+    // An explicit --map must exist and be valid.
     discovery: discover ? 'always' : values.map === undefined ? 'fallback' : 'never',
     discover: {
       interfaces: interfaceList(values.interfaces ?? config.get('AUTODISCIF') ?? ''),
-      ttl: values['multicast-ttl'] === undefined ? undefined : whole('--multicast-ttl', values['multicast-ttl'], 255),
+      ttl: values['multicast-ttl'] === undefined ? undefined : parsePositiveInteger('--multicast-ttl', values['multicast-ttl'], 255),
       seeds: (values.seed ?? '').split(',').flatMap((word) => (word === '' ? [] : [ipv4(word)])),
-      port: whole('--hello-port', values['hello-port'], 65535),
+      port: parsePositiveInteger('--hello-port', values['hello-port'], 65535),
     },
     hpc:
       values.hpc === 'none'
         ? undefined
-        : { mountPoint: values.hpc, port: values['hpc-port'] === undefined ? undefined : whole('--hpc-port', values['hpc-port'], 65535) },
+        : { mountPoint: values.hpc, port: values['hpc-port'] === undefined ? undefined : parsePositiveInteger('--hpc-port', values['hpc-port'], 65535) },
     name: hostname(),
   };
 }
 
-function whole(name: string, text: string, most: number): number {
+function parsePositiveInteger(name: string, text: string, max: number): number {
   const value = /^\d{1,9}$/.test(text) ? Number(text) : 0;
-  if (value >= 1 && value <= most) return value;
-  throw new FarmError('agent.settings', `${name} is "${text}"`, `give a whole number from 1 to ${most}`);
+  if (value >= 1 && value <= max) return value;
+  throw new FarmError('agent.settings', `${name} is "${text}"`, `give a whole number from 1 to ${max}`);
 }
 
 function interfaceList(text: string): readonly string[] {
   const names = text.split(',').flatMap((word) => (word.trim() === '' ? [] : [word.trim()]));
-  if (names.length <= helloAddressesMax) return names;
-  throw new FarmError('agent.settings', `${names.length} interfaces are too many`, `name at most ${helloAddressesMax}`);
+  if (names.length <= maxHelloAddresses) return names;
+  throw new FarmError('agent.settings', `${names.length} interfaces are too many`, `name at most ${maxHelloAddresses}`);
 }
 
 function readEnvironment(path: string): ReadonlyMap<string, string> {
   try {
-    return parseEnvironment(readFileSync(path, 'utf8').slice(0, bootEnvBytesMax));
+    return parseEnvironment(readFileSync(path, 'utf8').slice(0, maxEnvFileBytes));
   } catch (error) {
-    // Missing files are no error: a node that was not booted by a farm has no boot.env, and most nodes have no openmosix.config. Settings that are needed and
-    // missing are asked for by name later.
+    // Both files are optional. Missing required settings are reported later.
     if (systemCode(error) === 'ENOENT') return new Map();
     throw new FarmError('agent.settings', `${path} cannot be read: ${systemCode(error)}`, 'check its permissions', error);
   }

@@ -1,5 +1,5 @@
 // Reads the lines of /hpc/info, each of which is a node or a job as JSON.
-import { amount, type Fields, fields, flag, list, oneOf, perhaps, text, texts, whole } from '../../base/fields.ts';
+import { nonNegative, type Fields, fields, flag, list, oneOf, optionalField, text, texts, integer } from '../../base/fields.ts';
 import { flagsWhere } from '../../cluster/entry.ts';
 import { readMeasures } from '../../cluster/messages/server/facts.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
@@ -11,63 +11,63 @@ export interface SelfNode extends HpcNode {
   readonly abroad: number;
 }
 
-/** Most obstacles, or other sentences, in the line of one job. */
-const sentencesMax = 10_000;
-/** Longest sentence about a job, in characters: it may name several paths. */
-const sentenceMax = 65_536;
+/** Per list in a job's entry. */
+const maxMessages = 10_000;
+/** A message may contain several paths. */
+const maxMessageLength = 65_536;
 
 export function readNode(value: unknown): HpcNode {
   const from = fields(value, 'a node');
   const flags = fields(from.get('flags'), 'flags');
   return {
-    id: whole(from, 'id'),
+    id: integer(from, 'id'),
     name: text(from, 'name'),
     address: text(from, 'address'),
     status: oneOf(from, 'status', ['up', 'suspect', 'down', 'left', 'unknown']),
-    speed: amount(from, 'speed'),
-    cpus: whole(from, 'cpus'),
-    guests: whole(from, 'guests'),
+    speed: nonNegative(from, 'speed'),
+    cpus: integer(from, 'cpus'),
+    guests: integer(from, 'guests'),
     version: text(from, 'version'),
     flags: flagsWhere((name) => flag(flags, name)),
-    // A node that was never heard of has an infinite age, which JSON writes as null.
-    age: perhaps(from, 'age', amount) ?? Number.POSITIVE_INFINITY,
+    // A node never seen has infinite age, which JSON encodes as null.
+    age: optionalField(from, 'age', nonNegative) ?? Number.POSITIVE_INFINITY,
     ...readMeasures(value),
   };
 }
 
 export function readSelf(value: unknown): SelfNode {
   const from = fields(value, 'this node');
-  return { ...readNode(value), gateways: whole(from, 'gateways'), abroad: whole(from, 'abroad') };
+  return { ...readNode(value), gateways: integer(from, 'gateways'), abroad: integer(from, 'abroad') };
 }
 
 export function readJob(value: unknown): HpcJob {
   const from = fields(value, 'a job');
   return {
-    pid: whole(from, 'pid'),
-    uid: whole(from, 'uid'),
+    pid: integer(from, 'pid'),
+    uid: integer(from, 'uid'),
     command: text(from, 'command'),
-    node: whole(from, 'node'),
+    node: integer(from, 'node'),
     atHome: flag(from, 'atHome'),
-    moves: whole(from, 'moves'),
+    moves: integer(from, 'moves'),
     locked: flag(from, 'locked'),
-    goingTo: perhaps(from, 'goingTo', whole),
-    cpu: amount(from, 'cpu'),
-    memory: amount(from, 'memory'),
-    used: amount(from, 'used'),
-    obstacles: list(from, 'obstacles', sentencesMax, readObstacle),
-    holds: sentences(from, 'holds'),
-    thinks: text(from, 'thinks', sentenceMax),
-    asked: text(from, 'asked', sentenceMax),
-    saved: sentences(from, 'saved'),
+    goingTo: optionalField(from, 'goingTo', integer),
+    cpu: nonNegative(from, 'cpu'),
+    memory: nonNegative(from, 'memory'),
+    used: nonNegative(from, 'used'),
+    obstacles: list(from, 'obstacles', maxMessages, readBlocker),
+    holds: readMessages(from, 'holds'),
+    thinks: text(from, 'thinks', maxMessageLength),
+    asked: text(from, 'asked', maxMessageLength),
+    saved: readMessages(from, 'saved'),
     ...(from.get('isPlain') === true ? { isPlain: true } : {}),
   };
 }
 
-function readObstacle(value: unknown): HpcJob['obstacles'][number] {
+function readBlocker(value: unknown): HpcJob['obstacles'][number] {
   const from = fields(value, 'an obstacle');
-  return { code: text(from, 'code'), message: text(from, 'message', sentenceMax), remedy: text(from, 'remedy', sentenceMax) };
+  return { code: text(from, 'code'), message: text(from, 'message', maxMessageLength), remedy: text(from, 'remedy', maxMessageLength) };
 }
 
-function sentences(from: Fields, name: string): readonly string[] {
-  return texts(from, name, sentencesMax, sentenceMax);
+function readMessages(from: Fields, name: string): readonly string[] {
+  return texts(from, name, maxMessages, maxMessageLength);
 }

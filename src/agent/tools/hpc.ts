@@ -1,28 +1,28 @@
-// Reads and writes the cluster's files below /hpc (or $FARM_HPC), which are all that the tools know.
+// Reads and writes /hpc (or $FARM_HPC), the tools' only interface to the cluster.
 import { closeSync, constants, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, sentence, systemCode, WireError } from '../../base/errors.ts';
+import { FarmError, errorMessage, systemCode, WireError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 import { nodeNamed } from '../../cluster/map/node-names.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
 import type { HpcNode } from '../hpc/source.ts';
 import { readJob, readNode, readSelf, type SelfNode } from './hpc-readers.ts';
 
-export const hpcPlace = '/hpc';
+export const hpcMountPoint = '/hpc';
 
-/** Flags of `echo >`, but without making files where /hpc is not mounted. */
-const emptied = constants.O_WRONLY | constants.O_TRUNC;
+/** Like `echo >`, but without O_CREAT, in case /hpc is not mounted. */
+const truncateFlags = constants.O_WRONLY | constants.O_TRUNC;
 
 /** The directory /hpc, or one with the same files. */
 export interface Hpc {
   readonly at: string;
-  /** Returns the text of a file, without blanks around it. Throws `FarmError` `hpc.absent` or `hpc.unreadable`. */
+  /** Returns a file's trimmed text. Throws `FarmError` `hpc.absent` or `hpc.unreadable`. */
   read(path: string): string;
-  /** Writes a file. Throws `FarmError` `hpc.refused` with the agent's own sentence, `hpc.root`, or the errors of `read`. */
+  /** Throws `FarmError` `hpc.refused` with the agent's message, `hpc.root`, or the errors of `read`. */
   write(path: string, text: string): void;
 }
 
-/** Functions that read and write files; both throw the system's errors. */
+/** Both functions throw system errors. */
 export interface TextFiles {
   readonly read: (path: string) => string;
   readonly write: (path: string, text: string) => void;
@@ -31,7 +31,7 @@ export interface TextFiles {
 const realFiles: TextFiles = {
   read: (path) => readFileSync(path, 'utf8'),
   write(path, text) {
-    const file = openSync(path, emptied);
+    const file = openSync(path, truncateFlags);
     try {
       writeFileSync(file, text);
     } finally {
@@ -45,7 +45,7 @@ export function openHpc(at: string, files: TextFiles = realFiles): Hpc {
     try {
       return files.read(join(at, path)).trim();
     } catch (error) {
-      throw unusable(at, path, error);
+      throw accessError(at, path, error);
     }
   };
   return {
@@ -61,22 +61,22 @@ export function openHpc(at: string, files: TextFiles = realFiles): Hpc {
           throw new FarmError(
             'hpc.root',
             `only ${path.startsWith('jobs/') ? 'its owner and root' : 'root'} may write ${join(at, path)}`,
-            'say it again with sudo',
+            'try again with sudo',
           );
-        throw unusable(at, path, error);
+        throw accessError(at, path, error);
       }
     },
   };
 }
 
-/** Makes an error of `info/refused`, which has the reason of the last refused write: ours, unless somebody else's came between. */
+/** Builds an error from `info/refused`, unless another writer's refusal has replaced ours. */
 function refusal(path: string, text: string): FarmError {
   const [reason = '', hint] = text.split('\n');
   const own = reason.startsWith(`${path}: `) ? reason.slice(path.length + 2) : `the agent refused what was written to ${path}`;
   return new FarmError('hpc.refused', own, hint?.trim() ?? 'see why with: journalctl -u farm-agent');
 }
 
-function unusable(at: string, path: string, error: unknown): FarmError {
+function accessError(at: string, path: string, error: unknown): FarmError {
   if (systemCode(error) === 'ENOENT') {
     return new FarmError(
       'hpc.absent',
@@ -85,30 +85,30 @@ function unusable(at: string, path: string, error: unknown): FarmError {
       error,
     );
   }
-  return new FarmError('hpc.unreadable', `${join(at, path)} cannot be used: ${sentence(error)}`, 'does the agent run? systemctl status farm-agent', error);
+  return new FarmError('hpc.unreadable', `${join(at, path)} cannot be used: ${errorMessage(error)}`, 'does the agent run? systemctl status farm-agent', error);
 }
 
 /** Returns this node. Throws `FarmError` `hpc.unconfigured` if it has no map. */
 export function selfNode(hpc: Hpc): SelfNode {
-  const self = whole(hpc, 'info/self', (text) => readJson(text, readSelf));
+  const self = readAndParse(hpc, 'info/self', (text) => readJson(text, readSelf));
   if (self.id !== 0) return self;
   throw new FarmError('hpc.unconfigured', 'this node is not configured', 'give it a map: setpe -w -f /etc/openmosix.map');
 }
 
 /** Returns every node of the map, in the order of their ids. */
 export function allNodes(hpc: Hpc): readonly HpcNode[] {
-  return whole(hpc, 'info/nodes', (text) => readLines(text, readNode));
+  return readAndParse(hpc, 'info/nodes', (text) => readLines(text, readNode));
 }
 
 /** Returns the jobs whose home is this node. */
 export function homeJobs(hpc: Hpc): readonly HpcJob[] {
-  return whole(hpc, 'info/jobs', (text) => readLines(text, readJob));
+  return readAndParse(hpc, 'info/jobs', (text) => readLines(text, readJob));
 }
 
 /** Returns one job of this node, or a plain process that may become one; undefined if /hpc has neither with this pid. */
 export function jobOrProcess(hpc: Hpc, pid: number): HpcJob | undefined {
   try {
-    return whole(hpc, `jobs/${pid}/info`, (text) => readJson(text, readJob));
+    return readAndParse(hpc, `jobs/${pid}/info`, (text) => readJson(text, readJob));
   } catch (error) {
     if (error instanceof FarmError && ['ENOENT', 'ESTALE'].includes(systemCode(error.cause) ?? '')) return undefined;
     throw error;
@@ -119,16 +119,16 @@ function readLines<Item>(text: string, read: (value: unknown) => Item): readonly
   return text === '' ? [] : text.split('\n').map((line) => readJson(line, read));
 }
 
-/** Times that a file is read: a client asks for its size and then for its bytes, which may be of two moments on a busy machine. */
-const readTries = 5;
+/** Reads can be torn, because the NFS client fetches size and contents separately. */
+const maxReadAttempts = 5;
 
-function whole<Value>(hpc: Hpc, path: string, parse: (text: string) => Value): Value {
+function readAndParse<Value>(hpc: Hpc, path: string, parse: (text: string) => Value): Value {
   for (let tries = 1; ; tries += 1) {
     try {
       return parse(hpc.read(path));
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      if (tries === readTries) throw new FarmError('hpc.unreadable', `${join(hpc.at, path)} is not what the agent writes`, 'is FARM_HPC right?', error);
+      if (tries === maxReadAttempts) throw new FarmError('hpc.unreadable', `${join(hpc.at, path)} is not what the agent writes`, 'is FARM_HPC right?', error);
     }
   }
 }

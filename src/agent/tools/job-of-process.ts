@@ -1,15 +1,13 @@
-// Finds the job that a process belongs to.
-// The agent knows a job by the pid of its mosrun. top and ps also show the job's processes, whose cgroup has the job's name: cgroups(7).
+// Maps a pid to its job. The agent identifies jobs by mosrun's pid; the job's own processes are recognized by their cgroup (cgroups(7)).
 import { FarmError } from '../../base/errors.ts';
 import { mosrunNames } from '../../cluster/mosrun-names.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
 import { homeJobs } from './hpc.ts';
-import type { World } from './tool.ts';
+import type { ToolEnvironment } from './tool.ts';
 
-/** Pause between two looks, in milliseconds. */
-const look = 200;
-/** Time that a mosrun may take to become a job, in milliseconds: people type `migrate $!` right after it. */
-const beginningMax = 10_000;
+const pollIntervalMs = 200;
+/** Users type `migrate $!` right after mosrun, before the job exists. */
+const startTimeoutMs = 10_000;
 
 export interface JobCgroup {
   readonly path: string;
@@ -20,45 +18,42 @@ export interface JobCgroup {
 }
 
 /** Returns the job's cgroup; undefined for a process that is in no job, or has ended. */
-export function jobCgroup(pid: string, { readText }: World): JobCgroup | undefined {
-  const [, path = '', home, deputy] = /^0::(\/farm-jobs\/(\d+)-(\d+)-\d+)$/m.exec(textOr(readText, `/proc/${pid}/cgroup`)) ?? [];
+export function jobCgroup(pid: string, { readText }: ToolEnvironment): JobCgroup | undefined {
+  const [, path = '', home, deputy] = /^0::(\/farm-jobs\/(\d+)-(\d+)-\d+)$/m.exec(readOrEmpty(readText, `/proc/${pid}/cgroup`)) ?? [];
   return path === '' ? undefined : { path, home: Number(home), deputy: Number(deputy) };
 }
 
-/** Returns the job of node `self` that has this mosrun, or this process on this node. */
-function homeJob(pid: string, self: number, world: World): HpcJob | undefined {
-  const jobs = homeJobs(world.hpc);
+/** Finds a job of home node `self` by the pid of its mosrun or of a local process. */
+function homeJob(pid: string, self: number, env: ToolEnvironment): HpcJob | undefined {
+  const jobs = homeJobs(env.hpc);
   const byPid = (wanted: number | undefined) => jobs.find((job) => job.pid === wanted);
-  const cgroup = jobCgroup(pid, world);
+  const cgroup = jobCgroup(pid, env);
   return byPid(Number(pid)) ?? (cgroup?.home === self ? byPid(cgroup.deputy) : undefined);
 }
 
-/**
- * Returns the job of node `self` that has this process. Waits for a mosrun that has only just been started; throws `FarmError` `job.starting` if that takes
- * too long.
- */
-export async function begunJob(pid: string, self: number, world: World): Promise<HpcJob | undefined> {
-  for (let waited = 0; ; waited += look) {
-    const job = homeJob(pid, self, world);
-    if (job !== undefined || !isMosrun(pid, world)) return job;
-    if (waited >= beginningMax || (await world.pause(look))) {
-      throw new FarmError('job.starting', `process ${pid} is still being started as a job`, 'say it again in some seconds');
+/** Like `homeJob`, but waits for a mosrun that is still starting. Throws `FarmError` `job.starting` on timeout. */
+export async function findStartedJob(pid: string, self: number, env: ToolEnvironment): Promise<HpcJob | undefined> {
+  for (let waited = 0; ; waited += pollIntervalMs) {
+    const job = homeJob(pid, self, env);
+    if (job !== undefined || !isMosrun(pid, env)) return job;
+    if (waited >= startTimeoutMs || (await env.pause(pollIntervalMs))) {
+      throw new FarmError('job.starting', `process ${pid} is still being started as a job`, 'try again in a few seconds');
     }
   }
 }
 
-/** Returns true for mosrun. The agent may ask this, so the name is read and not the command line, which can wait for the process' memory. */
-function isMosrun(pid: string, { readText }: World): boolean {
-  return mosrunNames.includes(textOr(readText, `/proc/${pid}/comm`).trim());
+/** Reads comm rather than cmdline, which can block, because this may run inside the agent. */
+function isMosrun(pid: string, { readText }: ToolEnvironment): boolean {
+  return mosrunNames.includes(readOrEmpty(readText, `/proc/${pid}/comm`).trim());
 }
 
-/** Returns the processes of a guest, by their pids on this node. */
-export function processesOf({ path }: JobCgroup, { readText }: World): readonly string[] {
-  return textOr(readText, `/sys/fs/cgroup${path}/cgroup.procs`).split('\n');
+/** Returns a guest's local pids. */
+export function processesOf({ path }: JobCgroup, { readText }: ToolEnvironment): readonly string[] {
+  return readOrEmpty(readText, `/sys/fs/cgroup${path}/cgroup.procs`).split('\n');
 }
 
-/** Reads a file of a process, which may end meanwhile: the text is empty then. */
-function textOr(readText: World['readText'], path: string): string {
+/** Returns '' if the process has exited. */
+function readOrEmpty(readText: ToolEnvironment['readText'], path: string): string {
   try {
     return readText(path);
   } catch (error) {

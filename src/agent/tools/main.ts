@@ -1,4 +1,4 @@
-// Runs the tools' program from its file, without a startup snapshot.
+// The tools' entry point when run without a startup snapshot.
 import { runTool } from './program.ts';
 
 await runTool();

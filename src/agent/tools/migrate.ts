@@ -1,36 +1,35 @@
-// migrate: asks for one job or plain process to be moved, and waits for the result. openMosix migrate(1).
+// migrate: migrates a job or plain process and waits for the result. See openMosix migrate(1).
 import { existsSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
 import { allNodes, findNode, type Hpc, homeJobs, jobOrProcess, selfNode } from './hpc.ts';
-import { begunJob, jobCgroup, processesOf } from './job-of-process.ts';
-import { done, misuse, no, type Tool, type World } from './tool.ts';
+import { findStartedJob, jobCgroup, processesOf } from './job-of-process.ts';
+import { exitOk, toolUsageError, exitNo, type Tool, type ToolEnvironment } from './tool.ts';
 
 export const usage = 'migrate PID ID|IP|NAME|home|balance';
 
-/** Pause between two looks, in milliseconds. */
-const look = 200;
+const pollIntervalMs = 200;
 
-export const migrate: Tool = async (args, world) => {
-  const { hpc } = world;
+export const migrate: Tool = async (args, env) => {
+  const { hpc } = env;
   const [pid = '', to = ''] = args;
-  if (args.length !== 2 || !/^[1-9]\d{0,9}$/.test(pid)) throw misuse('name one process and one place', usage);
+  if (args.length !== 2 || !/^[1-9]\d{0,9}$/.test(pid)) throw toolUsageError('name one process and one target', usage);
   const self = selfNode(hpc);
-  const place = to === 'home' ? '0' : to === 'balance' ? '-1' : String(findNode(allNodes(hpc), to).id);
-  const job = await begunJob(pid, self.id, world);
+  const target = to === 'home' ? '0' : to === 'balance' ? '-1' : String(findNode(allNodes(hpc), to).id);
+  const job = await findStartedJob(pid, self.id, env);
   const send = (which: number): Promise<number> => {
-    hpc.write(`jobs/${which}/goto`, `${place === String(self.id) ? '0' : place}\n`);
-    return wait(which, world);
+    hpc.write(`jobs/${which}/goto`, `${target === String(self.id) ? '0' : target}\n`);
+    return wait(which, env);
   };
   if (job !== undefined) return await send(job.pid);
-  const cgroup = jobCgroup(pid, world);
-  const guest = [pid, ...(cgroup === undefined ? [] : processesOf(cgroup, world))].find((one) => isGuest(hpc, one));
+  const cgroup = jobCgroup(pid, env);
+  const guest = [pid, ...(cgroup === undefined ? [] : processesOf(cgroup, env))].find((one) => isGuest(hpc, one));
   if (guest !== undefined) {
-    hpc.write(`remote/${guest}/migrate`, `${place}\n`);
-    return done;
+    hpc.write(`remote/${guest}/migrate`, `${target}\n`);
+    return exitOk;
   }
-  if (jobOrProcess(hpc, Number(pid)) !== undefined) return ['0', String(self.id)].includes(place) ? done : await send(Number(pid));
+  if (jobOrProcess(hpc, Number(pid)) !== undefined) return ['0', String(self.id)].includes(target) ? exitOk : await send(Number(pid));
   if (!existsSync(`/proc/${pid}`)) throw new FarmError('process.unknown', `there is no process ${pid}`, 'mps ax lists them');
-  throw new FarmError('process.immovable', `process ${pid} is no job: it was not started with mosrun`, `start it with: mosrun COMMAND; why ${pid} says more`);
+  throw new FarmError('process.immovable', `process ${pid} is not a job: it was not started with mosrun`, `start it with: mosrun COMMAND; why ${pid} says more`);
 };
 
 function isGuest(hpc: Hpc, pid: string): boolean {
@@ -42,11 +41,11 @@ function isGuest(hpc: Hpc, pid: string): boolean {
   }
 }
 
-/** Waits until the job has moved, or stays where it is. */
-async function wait(pid: number, { hpc, pause, out }: World): Promise<number> {
+/** Waits for the migration's outcome. */
+async function wait(pid: number, { hpc, pause, out }: ToolEnvironment): Promise<number> {
   for (;;) {
     const job = homeJobs(hpc).find((one) => one.pid === pid) ?? jobOrProcess(hpc, pid);
-    if (job === undefined) return done; // the job has ended: nobody can ask for more
+    if (job === undefined) return exitOk; // the job has exited, which counts as success
     if (job.asked.startsWith('failed'))
       throw new FarmError(
         'migrate.refused',
@@ -55,8 +54,8 @@ async function wait(pid: number, { hpc, pause, out }: World): Promise<number> {
       );
     if (job.asked.startsWith('done')) {
       if (job.asked !== 'done') out(`job ${pid} stays on node ${job.node}${job.asked.slice('done'.length)}\n`);
-      return done;
+      return exitOk;
     }
-    if (await pause(look)) return no;
+    if (await pause(pollIntervalMs)) return exitNo;
   }
 }

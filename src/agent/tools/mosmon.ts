@@ -1,8 +1,8 @@
 // mosmon: shows the cluster as a bar chart in a terminal. openMosix mosmon(1), docs/reference/openmosix.md 3.4.
-import { firstView, helpLines, type MonitorView, press } from '../../cluster/monitor.ts';
+import { defaultMonitorView, helpLines, type MonitorView, handleMonitorKey } from '../../cluster/monitor.ts';
 import { watch } from '../../cluster/monitor-terminal.ts';
 import { allNodes, findNode, selfNode } from './hpc.ts';
-import { done, misuse, type Tool } from './tool.ts';
+import { exitOk, toolUsageError, type Tool } from './tool.ts';
 
 export const usage = 'mosmon [-w|-v|-V|-a] [-s|-m|-r|-u|-l|-L] [-d] [-t] [-h] [+NODE]';
 
@@ -10,23 +10,23 @@ export const mosmon: Tool = async (args, { hpc, out }) => {
   const view = viewOf(args, (name) => findNode(allNodes(hpc), name).id);
   if (view.help) {
     out(`usage: ${usage}\n\n${helpLines.join('\n')}\n`);
-    return done;
+    return exitOk;
   }
   selfNode(hpc);
   await watch({ view, nodes: async () => allNodes(hpc), input: process.stdin, output: process.stdout });
-  return done;
+  return exitOk;
 };
 
-/** Reads the options, which are the keys of the screen. openMosix's -F, which names a kernel, has no meaning here and is refused. */
+/** Options match the interactive keys. openMosix's -F (kernel file) is rejected. */
 export function viewOf(args: readonly string[], idOf: (name: string) => number): MonitorView {
-  let view = firstView;
+  let view = defaultMonitorView;
   for (const arg of args) {
     const [, node] = /^\+(.+)$/.exec(arg) ?? [];
     const letters = /^-([wvVasmrulLdthH]+)$/.exec(arg)?.[1] ?? '';
     if (node !== undefined) view = { ...view, from: /^\d{1,5}$/.test(node) ? Number(node) : idOf(node) };
-    else if (letters === '') throw misuse(`"${arg}" is no option of mosmon`, usage);
+    else if (letters === '') throw toolUsageError(`"${arg}" is not an option of mosmon`, usage);
     for (const letter of letters) {
-      const pressed = press(view, undefined, letter, []);
+      const pressed = handleMonitorKey(view, undefined, letter, []);
       if (pressed !== undefined && pressed !== 'quit') ({ view } = pressed);
     }
   }

@@ -2,15 +2,15 @@
 import { FarmError } from '../../base/errors.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
 import { type Hpc, homeJobs, selfNode } from './hpc.ts';
-import { done, misuse, no, type Tool } from './tool.ts';
+import { exitOk, toolUsageError, exitNo, type Tool } from './tool.ts';
 
 export const usage = 'mps [a] [x] [r] [-e] [[-p] PID...] [--ominfo|--ominfol]';
 
 /** Finds the node of a process: that of its job, 0 for a process at home, and -1 if this node is not configured. */
-export type Place = (pid: string) => { readonly node: number; readonly job: HpcJob | undefined };
+export type ProcessLocator = (pid: string) => { readonly node: number; readonly job: HpcJob | undefined };
 
-/** Finds jobs by the pid of their mosrun, which is the job's pid for its user. */
-export function placesOf(hpc: Hpc): Place {
+/** Identifies jobs by the pid of their mosrun. */
+export function createProcessLocator(hpc: Hpc): ProcessLocator {
   try {
     selfNode(hpc);
     const jobs = new Map(homeJobs(hpc).map((job) => [String(job.pid), job]));
@@ -28,33 +28,30 @@ export const mps: Tool = async (args, { hpc, out, ps }) => {
   const info = args.find((arg) => arg === '--ominfo' || arg === '--ominfol');
   const selection = args.filter((arg) => arg !== '--ominfo' && arg !== '--ominfol');
   const bad = selection.find((arg) => !/^(?:[axrulwf]+|[1-9]\d{0,9}|-(?=.)[axrulwfeA]*(?:p[\d,]*)?)$/.test(arg));
-  if (bad !== undefined) throw misuse(`"${bad}" is no option of mps`, usage);
+  if (bad !== undefined) throw toolUsageError(`"${bad}" is not an option of mps`, usage);
   // If no process matches, ps prints the heading alone.
-  const listed = await ps(['o', 'pid,tty,stat,time,args', ...selection.flatMap(chosenBy)]);
+  const listed = await ps(['o', 'pid,tty,stat,time,args', ...selection.flatMap(toPsSelection)]);
   if (!/^ *PID /.test(listed)) throw new FarmError('ps.failed', `ps does not list the processes: ${listed.trim().split('\n')[0]}`);
-  out(table(listed, placesOf(hpc), info));
-  return /\n./.test(listed) ? done : no;
+  out(formatProcessTable(listed, createProcessLocator(hpc), info));
+  return /\n./.test(listed) ? exitOk : exitNo;
 };
 
-/** Translates a word of the user's selection for ps. mps has its own output format, so u, l, w and f are left out; -e and -A mean ax. */
-function chosenBy(word: string): readonly string[] {
+/** Drops the format letters u, l, w and f, and maps -e and -A to ax. */
+function toPsSelection(word: string): readonly string[] {
   const [letters = '', pids] = word.replace('-', '').split('p');
   const chosen = letters.replace(/[ulwf]/g, '').replace(/[eA]/g, 'ax');
   return [...(chosen === '' ? [] : [chosen]), ...(pids === undefined ? [] : [`-p${pids}`])];
 }
 
-/**
- * Writes the columns of ps with the node in between. TIME is the job's own, not that of its mosrun, which only waits. NMIGS, LOCK and CANTMOVE are `-` for
- * processes that are no jobs.
- */
-export function table(ps: string, place: Place, info: string | undefined): string {
+/** Adds the node to ps output. TIME is the job's, not its idle mosrun's. NMIGS, LOCK and CANTMOVE are `-` for non-jobs. */
+export function formatProcessTable(ps: string, locate: ProcessLocator, info: string | undefined): string {
   const [, ...lines] = ps.trimEnd().split('\n');
   const rows = lines.flatMap((line) => {
     const [, pid = '', tty = '', stat = '', time = '', command = ''] = /^\s*(\d+)\s+(\S+)\s+(\S+)\s+(\S+)\s?(.*)$/.exec(line) ?? [];
-    const { job } = place(pid);
-    return pid === '' ? [] : [{ pid, tty, stat, time: job === undefined ? time : hoursOf(job.used), command }];
+    const { job } = locate(pid);
+    return pid === '' ? [] : [{ pid, tty, stat, time: job === undefined ? time : formatPsTime(job.used), command }];
   });
-  const node = (pid: string): string => String(place(pid).node).padStart(4);
+  const node = (pid: string): string => String(locate(pid).node).padStart(4);
   if (info === undefined) {
     const body = rows.map(
       ({ pid, tty, stat, time, command }) => `${pid.padStart(7)} ${tty.padEnd(8)} ${node(pid)} ${stat.padEnd(4)} ${time.padStart(8)} ${command}`,
@@ -63,15 +60,15 @@ export function table(ps: string, place: Place, info: string | undefined): strin
   }
   const long = info === '--ominfol';
   const body = rows.map(({ pid, tty, command }) => {
-    const { job } = place(pid);
+    const { job } = locate(pid);
     const [nmigs, lock, cantmove] = job === undefined ? ['-', '-', '-'] : [String(job.moves), job.locked ? '1' : '0', job.obstacles[0]?.code ?? '-'];
     return `${pid.padStart(7)} ${node(pid)} ${nmigs.padStart(5)} ${lock.padEnd(4)} ${cantmove.padEnd(8)} ${long ? `${tty.padEnd(8)} ` : ''}${command}`;
   });
   return [`${'PID'.padStart(7)} NODE NMIGS LOCK CANTMOVE ${long ? `${'TTY'.padEnd(8)} ` : ''}COMMAND`, ...body].map((line) => `${line}\n`).join('');
 }
 
-/** Writes a time as ps does: [DD-]hh:mm:ss. */
-function hoursOf(milliseconds: number): string {
+/** [DD-]hh:mm:ss, like ps. */
+function formatPsTime(milliseconds: number): string {
   const days = Math.floor(milliseconds / 86_400_000);
   return `${days === 0 ? '' : `${String(days).padStart(2, '0')}-`}${new Date(milliseconds).toISOString().slice(11, 19)}`;
 }

@@ -3,30 +3,30 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { FarmError } from '../../base/errors.ts';
 import { openFullScreen } from '../../base/full-screen.ts';
-import { type Place, placesOf } from './mps.ts';
-import { done, misuse, readOptions, type Tool, unable } from './tool.ts';
+import { type ProcessLocator, createProcessLocator } from './mps.ts';
+import { exitOk, toolUsageError, readOptions, type Tool, exitError } from './tool.ts';
 
 export const usage = 'mtop [-d SECONDS] [-n TIMES] [-c] [-S] [-i]    keys: q, c, S, i';
 
 /** Seconds between two screens, as in openMosix's mtop. */
 const defaultDelay = '5';
-/** Columns of the widest screen that top makes. */
-const widthMost = 512;
+/** top's limit, in columns. */
+const maxWidth = 512;
 
-interface Asked {
+interface MtopOptions {
   delay: string;
   times: string | undefined;
   readonly switches: Set<string>;
 }
 
 export const mtop: Tool = async (args, { hpc }) => {
-  const asked = parse(args);
+  const options = parse(args);
   const { stdin, stdout } = process;
-  // With -n the frames are printed like text: nothing would be left to read on a screen that is restored at the end.
-  if (asked.times !== undefined || !stdout.isTTY || !stdin.isTTY) {
-    return follow(asked, stdout.columns ?? widthMost, (frame) => void stdout.write(`${withNodes(frame, placesOf(hpc)).join('\n')}\n`)).ended;
+  // With -n, print plain text, since the alternate screen vanishes on exit.
+  if (options.times !== undefined || !stdout.isTTY || !stdin.isTTY) {
+    return startTop(options, stdout.columns ?? maxWidth, (frame) => void stdout.write(`${withNodes(frame, createProcessLocator(hpc)).join('\n')}\n`)).ended;
   }
-  let running: Following | undefined;
+  let running: TopProcess | undefined;
   let quit = false;
   const screen = openFullScreen(
     stdin,
@@ -34,89 +34,86 @@ export const mtop: Tool = async (args, { hpc }) => {
     (key) => {
       if (key === 'q' || key === '\u0003') quit = true;
       else if (!/^[cSi]$/.test(key)) return;
-      else if (!asked.switches.delete(key)) asked.switches.add(key);
+      else if (!options.switches.delete(key)) options.switches.add(key);
       running?.stop();
     },
     () => running?.stop(),
   );
   try {
-    // top is started again for another switch or another size of the terminal.
+    // Restart top when a switch or the terminal size changes.
     while (!quit) {
       const { columns, rows } = screen.size();
-      running = follow(asked, columns, (frame) => screen.draw(fitted(withNodes(frame, placesOf(hpc)), columns, rows)));
+      running = startTop(options, columns, (frame) => screen.draw(fitted(withNodes(frame, createProcessLocator(hpc)), columns, rows)));
       const status = await running.ended;
       if (!running.stopped) return status;
     }
-    return done;
+    return exitOk;
   } finally {
     screen.close();
   }
 };
 
 /** Reads the options. -b, -q and -s of the old top are accepted, and change nothing. */
-function parse(args: readonly string[]): Asked {
-  const asked: Asked = { delay: defaultDelay, times: undefined, switches: new Set() };
+function parse(args: readonly string[]): MtopOptions {
+  const options: MtopOptions = { delay: defaultDelay, times: undefined, switches: new Set() };
   for (const { letter, value } of readOptions(args, 'mtop', 'cSibqs', 'dn', usage)) {
     if (value === undefined) {
-      if (/[cSi]/.test(letter)) asked.switches.add(letter);
+      if (/[cSi]/.test(letter)) options.switches.add(letter);
       continue;
     }
-    if (!/^\d{1,6}(\.\d{1,2})?$/.test(value) || Number(value) === 0) throw misuse(`-${letter} needs a number`, usage);
-    if (letter === 'd') asked.delay = value;
-    else asked.times = value;
+    if (!/^\d{1,6}(\.\d{1,2})?$/.test(value) || Number(value) === 0) throw toolUsageError(`-${letter} needs a number`, usage);
+    if (letter === 'd') options.delay = value;
+    else options.times = value;
   }
-  return asked;
+  return options;
 }
 
-interface Following {
+interface TopProcess {
   readonly ended: Promise<number>;
   readonly stop: () => void;
   stopped: boolean;
 }
 
-/** Runs top and passes on each frame as soon as it is whole: when the next one begins, or when no more text came for a moment. */
-function follow({ delay, times, switches }: Asked, columns: number, onFrame: (frame: string) => void): Following {
-  const args = ['-b', '-d', delay, '-w', String(Math.min(widthMost, Math.max(columns - 3, 40))), ...[...switches].map((letter) => `-${letter}`)];
+/** Runs top and emits each frame when the next one starts or output pauses. */
+function startTop({ delay, times, switches }: MtopOptions, columns: number, onFrame: (frame: string) => void): TopProcess {
+  const args = ['-b', '-d', delay, '-w', String(Math.min(maxWidth, Math.max(columns - 3, 40))), ...[...switches].map((letter) => `-${letter}`)];
   if (times !== undefined) args.push('-n', times);
   const child = spawn('top', args, { stdio: ['ignore', 'pipe', 'inherit'] });
   let text = '';
-  let settling: NodeJS.Timeout | undefined;
+  let flushTimer: NodeJS.Timeout | undefined;
   const flush = (): void => {
-    clearTimeout(settling);
+    clearTimeout(flushTimer);
     if (text.includes('PID')) onFrame(text.trimEnd());
     text = '';
   };
   child.stdout.setEncoding('utf8').on('data', (chunk: string) => {
     if (chunk.startsWith('top - ') && text !== '') flush();
     text += chunk;
-    clearTimeout(settling);
-    settling = setTimeout(flush, 100);
+    clearTimeout(flushTimer);
+    flushTimer = setTimeout(flush, 100);
   });
   const ended = once(child, 'close').then(
     () => {
       flush();
-      return child.exitCode === 0 || child.signalCode !== null ? done : unable;
+      return child.exitCode === 0 || child.signalCode !== null ? exitOk : exitError;
     },
     (error: unknown) => {
       throw new FarmError('top.missing', 'there is no top on this node', 'apt-get install procps', error);
     },
   );
-  const following: Following = {
+  const topProcess: TopProcess = {
     ended,
     stopped: false,
     stop() {
-      following.stopped = true;
+      topProcess.stopped = true;
       child.kill();
     },
   };
-  return following;
+  return topProcess;
 }
 
-/**
- * Adds the column N# behind PID to a frame of top. A job is shown with its own %CPU and TIME+ in place of those of its mosrun, which only waits, and the
- * busiest programs come first, as top would have sorted them.
- */
-export function withNodes(frame: string, place: Place): readonly string[] {
+/** Inserts the N# column after PID, replaces each mosrun's %CPU and TIME+ with its job's, and re-sorts by %CPU. */
+export function withNodes(frame: string, locate: ProcessLocator): readonly string[] {
   const lines = frame.split('\n');
   const at = lines.findIndex((line) => /^\s*PID /.test(line));
   const heading = lines[at];
@@ -125,9 +122,9 @@ export function withNodes(frame: string, place: Place): readonly string[] {
   const withColumn = (line: string, text: string): string => `${line.slice(0, pidEnd)} ${text.padStart(2)}${line.slice(pidEnd)}`;
   const busy = (line: string): number => Number(/\S*$/.exec(line.slice(0, cpuEnd))?.[0].replace(',', '.')) || 0;
   const rows = lines.slice(at + 1).map((line) => {
-    const { node, job } = place(/\d+/.exec(line)?.[0] ?? '');
-    const told = job === undefined ? line : withCell(withCell(line, cpuEnd, percentOf(job.cpu)), timeEnd, minutesOf(job.used));
-    return { busy: busy(told), line: withColumn(told, String(node)) };
+    const { node, job } = locate(/\d+/.exec(line)?.[0] ?? '');
+    const jobLine = job === undefined ? line : withCell(withCell(line, cpuEnd, percentOf(job.cpu)), timeEnd, minutesOf(job.used));
+    return { busy: busy(jobLine), line: withColumn(jobLine, String(node)) };
   });
   const sorted = rows.sort((one, other) => other.busy - one.busy).map(({ line }) => line);
   return [...lines.slice(0, at), withColumn(heading, 'N#'), ...sorted];
@@ -142,12 +139,12 @@ function withCell(line: string, end: number, text: string): string {
   return line.slice(0, end).replace(/\s*\S+$/, (cell) => text.padStart(cell.length)) + line.slice(end);
 }
 
-/** Writes a percentage as top does, with a decimal as long as there is room. */
-function percentOf(processors: number): string {
-  return (processors * 100).toFixed(processors < 10 ? 1 : 0);
+/** Formats like top, with a decimal if it fits. */
+function percentOf(cpus: number): string {
+  return (cpus * 100).toFixed(cpus < 10 ? 1 : 0);
 }
 
-/** Writes minutes as top does, with hundredths of a second as long as there is room. */
+/** Formats like top, with hundredths of a second if they fit. */
 function minutesOf(milliseconds: number): string {
   const minutes = Math.floor(milliseconds / 60_000);
   return `${minutes}:${new Date(milliseconds).toISOString().slice(17, minutes > 999 ? 19 : 22)}`;

@@ -1,15 +1,14 @@
-// The tools of a node in one program: the name that it was called by, or else the first argument, chooses the tool.
-// Nothing here may run or be read when the file is loaded: a startup snapshot is made from it on another machine.
+// Multi-call program for the node tools, selected by invocation name or first argument. Loading this module must have no side effects or I/O, because the startup snapshot is built on another machine.
 import { basename } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
-import { quickTools } from './desk.ts';
-import { hpcPlace, openHpc } from './hpc.ts';
+import { quickTools } from './tool-server.ts';
+import { hpcMountPoint, openHpc } from './hpc.ts';
 import { mosmon, usage as mosmonUsage } from './mosmon.ts';
 import { mtop, usage as mtopUsage } from './mtop.ts';
-import { ownWorld } from './own-world.ts';
+import { processToolEnvironment } from './process-environment.ts';
 import { setpe, usage as setpeUsage } from './setpe.ts';
 import { showmap, usage as showmapUsage } from './showmap.ts';
-import { complaintOf, done, type NamedTool, runNamed, unable } from './tool.ts';
+import { formatToolError, exitOk, type NamedTool, runNamedTool, exitError } from './tool.ts';
 
 const tools: Readonly<Record<string, NamedTool>> = {
   setpe: { run: setpe, usage: setpeUsage },
@@ -19,16 +18,15 @@ const tools: Readonly<Record<string, NamedTool>> = {
   ...quickTools,
 };
 
-/** Runs the tool that the arguments of this process name. */
 export async function runTool(): Promise<void> {
-  // A reader that stops early (`mps ax | head -1`) is no error.
-  process.stdout.on('error', (error) => process.exit(systemCode(error) === 'EPIPE' ? done : unable));
+  // EPIPE (`mps ax | head -1`) is not an error.
+  process.stdout.on('error', (error) => process.exit(systemCode(error) === 'EPIPE' ? exitOk : exitError));
   const called = basename(process.argv[1] ?? '');
   const [first = '', ...rest] = process.argv.slice(2);
   const [name, args] = Object.hasOwn(tools, called) ? [called, process.argv.slice(2)] : [first, rest];
   const tool = Object.hasOwn(tools, name) ? tools[name] : undefined;
   if (tool === undefined) {
-    process.stderr.write(complaintOf('farm-tools', new FarmError('usage', `"${name}" is none of the tools`, `they are ${Object.keys(tools).join(', ')}`)));
-    process.exitCode = unable;
-  } else process.exitCode = await runNamed(name, tool, args, ownWorld(openHpc(process.env['FARM_HPC'] ?? hpcPlace)));
+    process.stderr.write(formatToolError('farm-tools', new FarmError('usage', `"${name}" is none of the tools`, `they are ${Object.keys(tools).join(', ')}`)));
+    process.exitCode = exitError;
+  } else process.exitCode = await runNamedTool(name, tool, args, processToolEnvironment(openHpc(process.env['FARM_HPC'] ?? hpcMountPoint)));
 }

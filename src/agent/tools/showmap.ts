@@ -2,12 +2,12 @@
 import { parseMap } from '../../cluster/map/map.ts';
 import type { MapEntry } from '../../cluster/map/map-entry.ts';
 import { selfNode } from './hpc.ts';
-import { done, misuse, type Tool } from './tool.ts';
+import { exitOk, toolUsageError, type Tool } from './tool.ts';
 
 export const usage = 'showmap';
 
 export const showmap: Tool = (args, { hpc, out }) => {
-  if (args.length > 0) throw misuse('showmap has no arguments', usage);
+  if (args.length > 0) throw toolUsageError('showmap has no arguments', usage);
   const { id } = selfNode(hpc);
   const { entries } = parseMap(hpc.read('admin/config'), 'the active table');
   const isOwn = (entry: MapEntry) => entry.kind === 'range' && id >= entry.id && id < entry.id + entry.count;
@@ -20,7 +20,7 @@ export const showmap: Tool = (args, { hpc, out }) => {
     ...rows.map((entry) => row(hex(entry.id), entry.host, entry.kind === 'alias' ? 'ALIAS' : String(entry.count))),
   ];
   out(lines.map((line) => `${line}\n`).join(''));
-  return done;
+  return exitOk;
 };
 
 function hex(id: number): string {

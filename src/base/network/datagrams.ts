@@ -6,39 +6,32 @@ import { constants } from 'node:os';
 import bindDevice from '../../helpers/udp-bind-device.pl' with { type: 'text' };
 import probePort from '../../helpers/udp-probe-port.pl' with { type: 'text' };
 import type { Ipv4 } from '../addresses.ts';
-import { FarmError, sentence, systemCode } from '../errors.ts';
+import { FarmError, errorMessage, systemCode } from '../errors.ts';
 import { perlProgram } from '../perl.ts';
 import { interfaceNameError } from './interface-name.ts';
-import { takePassed } from './passed-sockets.ts';
+import { claimPassedSocket } from './passed-sockets.ts';
 
 export interface UdpOptions {
-  /** Address to listen on. `0.0.0.0` also hears broadcasts: Linux does not deliver 255.255.255.255 to a socket bound to a unicast address. */
+  /** Listen address. Use `0.0.0.0` to receive broadcasts: Linux does not deliver 255.255.255.255 to a socket bound to a unicast address. */
   readonly address: Ipv4;
   /** Port to listen on; 0 lets the system choose. */
   readonly port: number;
-  /** Name of the only interface that this socket hears and speaks on, e.g. `eth1`. */
+  /** Restricts the socket to this interface, e.g. `eth1`. */
   readonly interface?: string | undefined;
   /** Allows sending to broadcast addresses. */
   readonly broadcast?: boolean;
-  /**
-   * Bytes of received datagrams, with the kernel's bookkeeping, that may wait for this process. More than net.core.rmem_max is possible only for a socket
-   * tied to an interface, and with CAP_NET_ADMIN; other sockets get as much as the system allows.
-   */
+  /** Receive buffer in bytes, including kernel overhead. Capped at net.core.rmem_max unless `interface` is set and the process has CAP_NET_ADMIN. */
   readonly receiveBuffer?: number;
 }
 
-/**
- * Binds a UDP/IPv4 socket. Throws `FarmError`: `port.taken`, `port.privilege`, `address.absent`, `interface.absent`, `interface.bind`. Datagrams that come
- * before the socket is tied are lost, not delivered: listeners can be added only to the returned socket.
- */
+/** Binds a UDP/IPv4 socket. Throws `FarmError`: `port.taken`, `port.privilege`, `address.absent`, `interface.absent`, `interface.bind`. Datagrams arriving before SO_BINDTODEVICE is set are dropped, since no listener exists yet. */
 export async function openUdp(options: UdpOptions): Promise<Socket> {
   const { interface: name } = options;
-  const passed = takePassed({ transport: 'udp', ...options });
+  const passed = claimPassedSocket({ transport: 'udp', ...options });
   if (passed !== undefined) return adoptUdp(passed, options);
   if (name !== undefined) {
-    // The bind below needs SO_REUSEADDR, or two of our sockets on port 67 of two interfaces would exclude each other before they are tied. With SO_REUSEADDR
-    // a foreign server on the same interface would go unnoticed, so a socket without it tries first.
-    await asPerl(options, name, probePort, [name, options.address, String(options.port)]);
+    // Our port 67 sockets need SO_REUSEADDR to coexist until each is bound to its interface. That would hide another server on the same interface, so probe without it first.
+    await runPerlHelper(options, name, probePort, [name, options.address, String(options.port)]);
   }
   const socket = unboundUdp(name !== undefined);
   try {
@@ -46,7 +39,7 @@ export async function openUdp(options: UdpOptions): Promise<Socket> {
     if (options.broadcast === true) socket.setBroadcast(true);
     const { receiveBuffer } = options;
     if (receiveBuffer !== undefined) socket.setRecvBufferSize(receiveBuffer);
-    if (name !== undefined) await asPerl(options, name, bindDevice, [name, String(receiveBuffer ?? 0)], descriptor(socket, name));
+    if (name !== undefined) await runPerlHelper(options, name, bindDevice, [name, String(receiveBuffer ?? 0)], descriptor(socket, name));
     return socket;
   } catch (error) {
     socket.close();
@@ -55,7 +48,7 @@ export async function openUdp(options: UdpOptions): Promise<Socket> {
   }
 }
 
-/** Makes a socket whose peers are named by address only: without the detour through the resolver a datagram is sent at once and costs half as much. */
+/** Creates a socket that bypasses the resolver, which makes sends immediate and halves their cost. */
 function unboundUdp(reuseAddr: boolean): Socket {
   return createSocket({ type: 'udp4', reuseAddr, lookup: (address, _options, found) => found(null, address, 4) });
 }
@@ -70,7 +63,7 @@ function bind(socket: Socket, to: BindOptions): Promise<void> {
   });
 }
 
-/** Takes over a socket that systemd bound and tied. Its receive buffer may be larger than this process could make it. */
+/** Adopts a socket bound by systemd. Its receive buffer may be larger than this process could set. */
 async function adoptUdp(fd: number, options: UdpOptions): Promise<Socket> {
   const { broadcast, receiveBuffer = 0 } = options;
   const socket = unboundUdp(false);
@@ -86,10 +79,7 @@ async function adoptUdp(fd: number, options: UdpOptions): Promise<Socket> {
   return socket;
 }
 
-/**
- * Returns the socket's descriptor. Node keeps it on the native handle and has no public way to it: Node 20, 22 and 24 all have `_handle`, marked deprecated
- * (DEP0112) with no replacement, so the warning that reading it prints is held back for that moment.
- */
+/** Returns the socket's descriptor, for which Node has no public API. `_handle` exists in Node 20, 22 and 24 but is deprecated without replacement (DEP0112), so the warning is suppressed. */
 function descriptor(socket: Socket, name: string): number {
   const { noDeprecation } = process;
   process.noDeprecation = true;
@@ -100,13 +90,13 @@ function descriptor(socket: Socket, name: string): number {
   if (typeof fd === 'number' && fd >= 0) return fd;
   throw new FarmError(
     'interface.bind',
-    `this Node.js (${process.version}) does not tell a socket's descriptor, so it cannot be tied to ${name}`,
+    `this Node.js (${process.version}) does not expose a socket's descriptor, so it cannot be bound to ${name}`,
     'use Node.js 20, 22 or 24',
   );
 }
 
-/** Runs one of the two Perl programs, with `fd` as its descriptor 3, and throws the error for the errno that the program exits with. */
-async function asPerl(options: UdpOptions, name: string, program: string, args: readonly string[], fd?: number): Promise<void> {
+/** Runs a Perl helper with `fd` as descriptor 3. Throws if it exits with an errno. */
+async function runPerlHelper(options: UdpOptions, name: string, program: string, args: readonly string[], fd?: number): Promise<void> {
   const refusal = interfaceNameError(name);
   if (refusal !== undefined) throw refusal;
   const status = await new Promise<number | string>((resolve, reject) => {
@@ -114,7 +104,7 @@ async function asPerl(options: UdpOptions, name: string, program: string, args: 
     const child = spawn('perl', ['-e', perlProgram(program), ...args], { stdio: ['ignore', 'ignore', 'ignore', fd ?? 'ignore'] });
     child.once('error', (error) => {
       reject(
-        new FarmError('interface.bind', `a socket cannot be tied to ${name}: perl did not start (${sentence(error)})`, 'apt-get install perl-base', error),
+        new FarmError('interface.bind', `cannot bind a socket to ${name}: perl did not start (${errorMessage(error)})`, 'apt-get install perl-base', error),
       );
     });
     child.once('exit', (code, signal) => resolve(code ?? signal ?? 'nothing'));
@@ -124,7 +114,7 @@ async function asPerl(options: UdpOptions, name: string, program: string, args: 
   if (code === 'ENODEV') {
     throw new FarmError('interface.absent', `there is no network interface ${name}`, 'list them with: ip -br link');
   }
-  throw bindError(options, code ?? `perl ended with ${status}`);
+  throw bindError(options, code ?? `perl exited with ${status}`);
 }
 
 function bindError(options: UdpOptions, code: string, cause?: unknown): FarmError {

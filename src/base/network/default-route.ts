@@ -12,7 +12,7 @@ export function defaultRouteInterfaces(): readonly string[] {
   }
 }
 
-/** Reads the text of a table: the first word of a line is the interface, the second its target and the eighth its netmask, both in hex. */
+/** Parses the table. Column 1 is the interface; 2 and 8 are the destination and netmask in hex. */
 export function defaultRoutesIn(table: string): readonly string[] {
   return table
     .split('\n')

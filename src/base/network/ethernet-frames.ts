@@ -3,7 +3,7 @@
 import packetSocket from '../../helpers/packet-socket.pl' with { type: 'text' };
 import { type Mac, macFromBytes } from '../addresses.ts';
 import { FarmError } from '../errors.ts';
-import { KeptChild } from '../kept-child.ts';
+import { SupervisedChild } from '../supervised-child.ts';
 import { perlProgram } from '../perl.ts';
 import { interfaceNameError } from './interface-name.ts';
 
@@ -12,13 +12,13 @@ export type FilterInstruction = readonly [code: number, jt: number, jf: number, 
 
 export interface FrameOptions {
   readonly interface: string;
-  /** EtherType of the frames to hear, e.g. 0x86dd. With 0 the socket hears nothing, and the interface's traffic never comes near it. */
+  /** EtherType to receive, e.g. 0x86dd; 0 for a send-only socket. */
   readonly etherType: number;
-  /** Filter that the kernel applies to the frame from its Ethernet header on, so that the interface's other traffic costs nothing. */
+  /** BPF filter, applied in the kernel so that other traffic costs nothing. Offsets start at the Ethernet header. */
   readonly filter: readonly FilterInstruction[];
-  /** IPv6 multicast groups, 16 bytes each, whose frames card and switches have to pass on to this machine. */
+  /** IPv6 multicast groups to join, 16 bytes each. */
   readonly groups: readonly Buffer[];
-  /** Called with each frame and its Ethernet header; padding is still there, and checksums are not checked. */
+  /** Receives each frame with its Ethernet header and padding. Checksums are not verified. */
   readonly onFrame: (frame: Buffer) => void;
   /** Called when the socket is open; `address` is the interface's own. */
   readonly onOpen: (address: Mac) => void;
@@ -26,13 +26,10 @@ export interface FrameOptions {
   readonly onLost: (error: FarmError, retryMilliseconds: number) => void;
 }
 
-export interface FrameDoor {
+export interface FrameSocket {
   /** Settles after the first try, when `onOpen` or `onLost` has been called. */
   readonly tried: Promise<void>;
-  /**
-   * Sends a whole frame, from its Ethernet header on. Returns false if the frame was dropped, because the socket is not open or the interface does not keep
-   * up.
-   */
+  /** Sends a frame including its Ethernet header. Returns false if it was dropped because the socket is closed or the queue is full. */
   send(frame: Buffer): boolean;
   /** The interface's own address while the socket is open. */
   readonly address: Mac | undefined;
@@ -40,31 +37,31 @@ export interface FrameDoor {
   close(): Promise<void>;
 }
 
-/** Bytes that may wait for the child; beyond them frames are dropped, as a full transmit queue would do. */
+/** Frames beyond this backlog are dropped, as by a full transmit queue. */
 const sendQueueBytes = 1 << 20;
 
 /** Never throws: errors go to `onLost`, and the socket is opened again. No callback runs before this function returns. */
-export function openFrames(options: FrameOptions): FrameDoor {
+export function openFrameSocket(options: FrameOptions): FrameSocket {
   const { interface: name, etherType, filter, groups, onFrame, onOpen, onLost } = options;
-  let own: Mac | undefined;
+  let ownMac: Mac | undefined;
   let isCorked = false;
-  const child = new KeptChild({
+  const child = new SupervisedChild({
     program: perlProgram(packetSocket),
     args: [name, String(etherType), filter.flat().join(' '), ...groups.map((group) => group.toString('hex'))],
-    hindrance: () => interfaceNameError(name),
+    precheck: () => interfaceNameError(name),
     listen(output, opened) {
-      const hear = (record: Buffer): void => {
-        if (own === undefined) {
-          own = macFromBytes(record);
+      const handleRecord = (record: Buffer): void => {
+        if (ownMac === undefined) {
+          ownMac = macFromBytes(record);
           opened();
-          onOpen(own);
+          onOpen(ownMac);
         } else onFrame(record);
       };
-      output.on('data', recordReader(hear));
+      output.on('data', recordReader(handleRecord));
     },
     errorOf: (code) => frameError(name, code),
     onEnd() {
-      own = undefined;
+      ownMac = undefined;
     },
     onLost,
   });
@@ -73,7 +70,7 @@ export function openFrames(options: FrameOptions): FrameDoor {
     const { input } = child;
     if (input === undefined || input.writableLength > sendQueueBytes) return false;
     if (!isCorked) {
-      // All frames that are sent in one turn of the event loop go through the pipe in one system call.
+      // Batch all frames of this tick into one write.
       isCorked = true;
       input.cork();
       process.nextTick(() => {
@@ -92,13 +89,13 @@ export function openFrames(options: FrameOptions): FrameDoor {
     tried: child.tried,
     send,
     get address() {
-      return own;
+      return ownMac;
     },
     close: () => child.close(),
   };
 }
 
-/** Puts records together again, however the stream cut them. */
+/** Reassembles length-prefixed records from a stream. */
 function recordReader(onRecord: (record: Buffer) => void): (chunk: Buffer) => void {
   let pending: Buffer = Buffer.alloc(0);
   return (chunk) => {
@@ -119,7 +116,7 @@ function frameError(name: string, code: string): FarmError {
     case 'ENXIO':
       return new FarmError('interface.absent', `there is no network interface ${name}`, 'list them with: ip -br link');
     case 'ENETDOWN':
-      return new FarmError('interface.down', `the network interface ${name} is down`, `switch it on with: ip link set ${name} up`);
+      return new FarmError('interface.down', `the network interface ${name} is down`, `bring it up with: ip link set ${name} up`);
     case 'EACCES':
     case 'EPERM':
       return new FarmError(
@@ -130,10 +127,10 @@ function frameError(name: string, code: string): FarmError {
     case 'EAFNOSUPPORT':
       return new FarmError(
         'frames.unsupported',
-        `${name} is no Ethernet interface, or this kernel runs without IPv6`,
+        `${name} is not an Ethernet interface, or IPv6 is disabled in this kernel`,
         'look for ipv6.disable=1 in /proc/cmdline',
       );
     default:
-      return new FarmError('frames.failed', `the packet socket on ${name} ended: ${code}`);
+      return new FarmError('frames.failed', `the packet socket on ${name} failed: ${code}`);
   }
 }

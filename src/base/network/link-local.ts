@@ -1,11 +1,10 @@
-// Finds the IPv6 link-local address of an interface in the kernel's table (proc(5), /proc/net/if_inet6; RFC 4862).
-// os.networkInterfaces() leaves out interfaces without a carrier, and does not tell an address that is still being checked from one in use.
+// Finds an interface's IPv6 link-local address in /proc/net/if_inet6 (RFC 4862). os.networkInterfaces() omits interfaces without carrier and does not flag tentative addresses.
 import { readFileSync } from 'node:fs';
 import { systemCode } from '../errors.ts';
 
 export type LinkLocal =
   | { readonly kind: 'address'; readonly address: Buffer }
-  /** Duplicate address detection still runs, for a second or two after the link came up: the address may not be used yet (RFC 4862 5.4). */
+  /** Not usable yet: duplicate address detection runs for a second or two after link-up (RFC 4862 5.4). */
   | { readonly kind: 'tentative' }
   | { readonly kind: 'none' };
 
@@ -14,7 +13,7 @@ const linkScope = 0x20;
 /** Flags of linux/if_addr.h. */
 const flag = { optimistic: 0x04, duplicate: 0x08, tentative: 0x40 } as const;
 
-/** Reads the table now, because addresses come and go with the link. */
+/** Not cached, because addresses change with the link state. */
 export function linkLocal(name: string): LinkLocal {
   let table: string;
   try {

@@ -1,16 +1,15 @@
-// Asks behind routers whether anybody uses an address, by ICMP echo (RFC 792).
-// A child process holds the raw socket, because Node.js has none. The routing table decides where the question goes.
+// Detects address conflicts on routed networks with ICMP echo (RFC 792). A child process holds the raw socket, which Node.js cannot open.
 import { createInterface } from 'node:readline';
 import ping from '../../helpers/ping.pl' with { type: 'text' };
 import { parseIpv4 } from '../addresses.ts';
 import { FarmError } from '../errors.ts';
-import { KeptChild } from '../kept-child.ts';
+import { SupervisedChild } from '../supervised-child.ts';
 import { perlProgram } from '../perl.ts';
-import { Askings, type ProbeDoor, type ProbeDoorOptions } from './probe.ts';
+import { PendingProbes, type AddressProber, type ProberOptions } from './probe.ts';
 
 /** Never throws: errors go to `onLost`, and the socket is opened again. */
-export function openPing({ onOpen, onLost }: ProbeDoorOptions): ProbeDoor {
-  const child = new KeptChild({
+export function openPing({ onOpen, onLost }: ProberOptions): AddressProber {
+  const child = new SupervisedChild({
     program: perlProgram(ping),
     args: [],
     listen(output, opened) {
@@ -18,19 +17,19 @@ export function openPing({ onOpen, onLost }: ProbeDoorOptions): ProbeDoor {
         if (line === 'open') {
           opened();
           onOpen();
-        } else hear(line);
+        } else handleLine(line);
       });
     },
     errorOf: pingError,
-    onEnd: () => askings.abandon(),
+    onEnd: () => probes.abandon(),
     onLost,
   });
-  const askings = new Askings((address) => child.input?.write(`${address}\n`) !== undefined);
+  const probes = new PendingProbes((address) => child.input?.write(`${address}\n`) !== undefined);
 
-  function hear(line: string): void {
+  function handleLine(line: string): void {
     const [what, text = ''] = line.split(' ');
     const address = parseIpv4(text);
-    if (address !== undefined) askings.settle(address, { kind: what === 'answer' ? 'answered' : 'unknown' });
+    if (address !== undefined) probes.settle(address, { kind: what === 'answer' ? 'answered' : 'unknown' });
   }
 
   return {
@@ -38,10 +37,10 @@ export function openPing({ onOpen, onLost }: ProbeDoorOptions): ProbeDoor {
     get isOpen() {
       return child.input !== undefined;
     },
-    probe: (address) => askings.ask(address),
+    probe: (address) => probes.probe(address),
     close() {
       const closed = child.close();
-      askings.abandon();
+      probes.abandon();
       return closed;
     },
   };
@@ -55,5 +54,5 @@ function pingError(code: string): FarmError {
       'run as root, or in a systemd unit with AmbientCapabilities=CAP_NET_RAW',
     );
   }
-  return new FarmError('ping.failed', `the ICMP socket ended: ${code}`);
+  return new FarmError('ping.failed', `the ICMP socket failed: ${code}`);
 }

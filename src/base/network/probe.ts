@@ -1,51 +1,48 @@
-// The parts of a probe for a used address that arp.ts and ping.ts share: its verdict, time limit and repetition.
+// Results, timeout and retry for address conflict probes, shared by arp.ts and ping.ts.
 import type { Ipv4, Mac } from '../addresses.ts';
 import type { FarmError } from '../errors.ts';
 
 export type ProbeVerdict =
   | { readonly kind: 'silent' }
   | { readonly kind: 'answered'; readonly by?: Mac }
-  /** The question could not be sent. */
+  /** The probe could not be sent. */
   | { readonly kind: 'unknown' };
 
-export interface ProbeDoorOptions {
+export interface ProberOptions {
   readonly onOpen: () => void;
   /** Called when the socket could not be opened, or was lost; the next try follows in `retryMilliseconds`. */
   readonly onLost: (error: FarmError, retryMilliseconds: number) => void;
 }
 
-export interface ProbeDoor {
+export interface AddressProber {
   /** Settles after the first try, when `onOpen` or `onLost` has been called. */
   readonly tried: Promise<void>;
   readonly isOpen: boolean;
-  /** Asks whether anybody uses an address. Never rejects, and settles within half a second. */
+  /** Checks whether an address is in use. Always resolves, within 500 ms. */
   probe(address: Ipv4): Promise<ProbeVerdict>;
-  /** Closes the socket; questions under way end as `unknown`. May be called twice. */
+  /** Closes the socket; pending probes resolve as `unknown`. Idempotent. */
   close(): Promise<void>;
 }
 
-/**
- * Time that a host has to answer, in milliseconds. Each address is asked about twice, because one frame may get lost: a host on a LAN answers in
- * milliseconds, one that sleeps in some hundred.
- */
-const answerPatience = 250;
+/** Per attempt; there are two in case a frame is lost. A LAN host replies in milliseconds, a sleeping one in a few hundred. */
+const replyTimeoutMs = 250;
 
-interface Asking {
+interface PendingProbe {
   readonly verdict: Promise<ProbeVerdict>;
   readonly end: (verdict: ProbeVerdict) => void;
 }
 
-/** The questions that are under way. `send` returns false if a question could not be sent. */
-export class Askings {
+/** Tracks probes in flight. `send` returns false on failure. */
+export class PendingProbes {
   private readonly send: (address: Ipv4) => boolean;
-  private readonly open = new Map<Ipv4, Asking>();
+  private readonly pending = new Map<Ipv4, PendingProbe>();
 
   constructor(send: (address: Ipv4) => boolean) {
     this.send = send;
   }
 
-  ask(address: Ipv4): Promise<ProbeVerdict> {
-    const known = this.open.get(address);
+  probe(address: Ipv4): Promise<ProbeVerdict> {
+    const known = this.pending.get(address);
     if (known !== undefined) return known.verdict;
     if (!this.send(address)) return Promise.resolve({ kind: 'unknown' });
     let timer: NodeJS.Timeout | undefined;
@@ -55,23 +52,23 @@ export class Askings {
     });
     const end = (value: ProbeVerdict): void => {
       clearTimeout(timer);
-      this.open.delete(address);
+      this.pending.delete(address);
       settle(value);
     };
     timer = setTimeout(() => {
       if (!this.send(address)) return end({ kind: 'unknown' });
-      timer = setTimeout(() => end({ kind: 'silent' }), answerPatience);
-    }, answerPatience);
-    this.open.set(address, { verdict, end });
+      timer = setTimeout(() => end({ kind: 'silent' }), replyTimeoutMs);
+    }, replyTimeoutMs);
+    this.pending.set(address, { verdict, end });
     return verdict;
   }
 
-  /** Ends the question about an address, if there is one. */
+  /** Resolves the pending probe for an address, if any. */
   settle(address: Ipv4, verdict: ProbeVerdict): void {
-    this.open.get(address)?.end(verdict);
+    this.pending.get(address)?.end(verdict);
   }
 
   abandon(): void {
-    for (const { end } of [...this.open.values()]) end({ kind: 'unknown' });
+    for (const { end } of [...this.pending.values()]) end({ kind: 'unknown' });
   }
 }

@@ -1,12 +1,12 @@
-// Reads the server's certificate and key, checks them, and takes up renewed ones without a restart.
+// Loads and validates the TLS certificate and key, and reloads them on renewal.
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
+import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 
-/** Certificate and key, each as a path or as the PEM text itself. The certificate's file may go on with the certificates of its issuers. */
+/** Each is a path or PEM text. The certificate may be followed by its issuer chain. */
 export interface TlsFiles {
   readonly certificate: string;
   readonly key: string;
@@ -15,7 +15,7 @@ export interface TlsFiles {
 export interface TlsMaterial {
   readonly cert: string;
   readonly key: string;
-  /** Name of the certificate's owner, for people. */
+  /** For display. */
   readonly subject: string;
   /** Start and end of the certificate's validity, in milliseconds since the epoch. */
   readonly validFrom: number;
@@ -24,26 +24,23 @@ export interface TlsMaterial {
 
 const pem = /-----BEGIN [A-Z0-9 ]+-----/;
 
-/**
- * Pause between two looks at the files, in milliseconds. A renewed pair is two files, written one after the other, so it is taken when it was the same twice.
- */
-const watchPause = 5000;
+/** A renewal writes two files in sequence, so they are loaded only once two polls agree. */
+const pollIntervalMs = 5000;
 
-/** Time before the end of the validity in which a warning is logged, in milliseconds: certbot renews with 30 days left, so something is wrong by then. */
-const renewalNotice = 14 * 86_400_000;
+/** Warn this long before expiry. certbot renews with 30 days left, so renewal has failed by then. */
+const expiryWarningMs = 14 * 86_400_000;
 
-/** Pause before the same warning is logged again, in milliseconds. */
-const doubtInterval = 86_400_000;
+const warningIntervalMs = 86_400_000;
 
 /** Reads certificate and key and checks both. Throws `FarmError`: `tls.absent`, `tls.unreadable`, `tls.certificate`, `tls.key`, `tls.mismatch`. */
 export function readTls(files: TlsFiles): TlsMaterial {
-  const cert = text(files.certificate, 'certificate');
-  const key = text(files.key, 'key');
+  const cert = readPem(files.certificate, 'certificate');
+  const key = readPem(files.key, 'key');
   const certificate = parseCertificate(cert, files.certificate);
   if (!certificate.checkPrivateKey(parseKey(key, files.key))) {
     throw new FarmError(
       'tls.mismatch',
-      `the key ${named(files.key)} does not belong to the certificate ${named(files.certificate)} (${certificate.subject.replaceAll('\n', ', ')})`,
+      `the key ${describeSource(files.key)} does not belong to the certificate ${describeSource(files.certificate)} (${certificate.subject.replaceAll('\n', ', ')})`,
       "take both from the same renewal; in a file with a chain the server's own certificate comes first",
     );
   }
@@ -52,7 +49,7 @@ export function readTls(files: TlsFiles): TlsMaterial {
   } catch (error) {
     throw new FarmError(
       'tls.certificate',
-      `${named(files.certificate)} cannot be served: ${sentence(error)}`,
+      `${describeSource(files.certificate)} cannot be served: ${errorMessage(error)}`,
       'look at each certificate in it: one is damaged, or its key too short',
       error,
     );
@@ -66,15 +63,15 @@ export function readTls(files: TlsFiles): TlsMaterial {
   };
 }
 
-function text(source: string, what: string): string {
+function readPem(source: string, what: string): string {
   if (pem.test(source)) return source;
   try {
     return readFileSync(source, 'utf8');
   } catch (error) {
     if (systemCode(error) === 'ENOENT') {
-      throw new FarmError('tls.absent', `the TLS ${what} ${source} is not there`, `put it there, or correct tls.${what} in farm.yaml`, error);
+      throw new FarmError('tls.absent', `the TLS ${what} ${source} does not exist`, `put it there, or correct tls.${what} in farm.yaml`, error);
     }
-    throw new FarmError('tls.unreadable', `the TLS ${what} ${source} cannot be read: ${sentence(error)}`, 'give the server read permission', error);
+    throw new FarmError('tls.unreadable', `the TLS ${what} ${source} cannot be read: ${errorMessage(error)}`, 'give the server read permission', error);
   }
 }
 
@@ -84,7 +81,7 @@ function parseCertificate(cert: string, source: string): X509Certificate {
   } catch (error) {
     throw new FarmError(
       'tls.certificate',
-      `${named(source)} is no certificate in PEM: ${sentence(error)}`,
+      `${describeSource(source)} is not a PEM certificate: ${errorMessage(error)}`,
       'it begins with -----BEGIN CERTIFICATE-----',
       error,
     );
@@ -98,89 +95,85 @@ function parseKey(key: string, source: string): KeyObject {
     const isLocked = /ENCRYPTED/.test(key);
     throw new FarmError(
       'tls.key',
-      isLocked ? `the key ${named(source)} has a passphrase, which nobody can type here` : `${named(source)} is no private key in PEM: ${sentence(error)}`,
-      isLocked ? `take it off with: openssl pkey -in ${named(source)} -out FILE` : 'it begins with -----BEGIN PRIVATE KEY----- or names its kind there',
+      isLocked ? `the key ${describeSource(source)} has a passphrase, which the server cannot prompt for` : `${describeSource(source)} is not a PEM private key: ${errorMessage(error)}`,
+      isLocked ? `take it off with: openssl pkey -in ${describeSource(source)} -out FILE` : 'it begins with -----BEGIN PRIVATE KEY----- or names its kind there',
       error,
     );
   }
 }
 
-function named(source: string): string {
+function describeSource(source: string): string {
   return pem.test(source) ? 'given as text' : source;
 }
 
-/** Returns what is wrong with the certificate's validity; undefined if nothing is. */
-export function doubt({ subject, validFrom, validTo }: TlsMaterial, now: number): { readonly reason: string; readonly hint: string } | undefined {
+/** Returns a warning if the certificate is expired, not yet valid or about to expire. */
+export function validityWarning({ subject, validFrom, validTo }: TlsMaterial, now: number): { readonly reason: string; readonly hint: string } | undefined {
   const day = (time: number) => new Date(time).toISOString().slice(0, 10);
   if (now > validTo)
-    return { reason: `the certificate of ${subject} expired on ${day(validTo)}: clients refuse it`, hint: 'renew it; it is taken up without a restart' };
+    return { reason: `the certificate of ${subject} expired on ${day(validTo)}: clients refuse it`, hint: 'renew it; it is reloaded without a restart' };
   if (now < validFrom)
     return { reason: `the certificate of ${subject} is valid from ${day(validFrom)} on: clients refuse it`, hint: 'look at the clock of this machine' };
-  if (validTo - now < renewalNotice)
-    return { reason: `the certificate of ${subject} expires on ${day(validTo)}`, hint: 'renew it; it is taken up without a restart' };
+  if (validTo - now < expiryWarningMs)
+    return { reason: `the certificate of ${subject} expires on ${day(validTo)}`, hint: 'renew it; it is reloaded without a restart' };
   return undefined;
 }
 
-function reportDoubt(material: TlsMaterial, log: Log, clock: Clock): void {
-  const found = doubt(material, clock.now());
+function logValidityWarning(material: TlsMaterial, log: Log, clock: Clock): void {
+  const found = validityWarning(material, clock.now());
   if (found !== undefined) log(clock.now() > material.validTo || clock.now() < material.validFrom ? 'error' : 'warn', 'tls.doubtful', { ...found });
 }
 
 export interface TlsWatch {
   readonly files: TlsFiles;
-  /** The pair that was read from the files last. */
+  /** The pair currently in use. */
   readonly served: TlsMaterial;
-  /** Called each time the files have become another good pair. */
+  /** Called with each new valid pair. */
   readonly renewed: (material: TlsMaterial) => void;
   readonly log: Log;
   readonly clock: Clock;
-  /** Pause between two looks at the files, in milliseconds. */
+  /** Poll interval in milliseconds. */
   readonly every?: number | undefined;
 }
 
-/**
- * Takes up renewed files. A pair that is not good is logged, and the last good pair stays. A doubtful validity is logged at once, after each renewal, and
- * once a day. The files are read again and again because a watched path is often a chain of symlinks into a directory that is replaced. Returns the function
- * that ends the watch.
- */
-export function watchTls({ files, served, renewed, log, clock, every = watchPause }: TlsWatch): () => void {
+/** Reloads renewed files; an invalid pair is logged and ignored. Validity warnings are logged at start, on renewal and daily. Polls, because the path is often a symlink chain into a directory that gets replaced. Returns a function that stops watching. */
+export function watchTls({ files, served, renewed, log, clock, every = pollIntervalMs }: TlsWatch): () => void {
   let current = served;
-  let judged = `${served.cert}\0${served.key}`;
-  let last = judged;
-  let doubtedAt = 0;
+  let lastChecked = `${served.cert}\0${served.key}`;
+  let last = lastChecked;
+  let warnedAt = 0;
 
-  function judge(): void {
-    reportDoubt(current, log, clock);
-    doubtedAt = clock.now();
+  function checkValidity(): void {
+    logValidityWarning(current, log, clock);
+    warnedAt = clock.now();
   }
 
-  function look(): void {
-    if (Math.abs(clock.now() - doubtedAt) >= doubtInterval) judge(); // the clock may have stepped back
+  function poll(): void {
+    if (Math.abs(clock.now() - warnedAt) >= warningIntervalMs) checkValidity(); // the clock may have stepped back
     const now = contents(files);
-    const isQuiet = now === last;
+    const isStable = now === last;
     last = now;
-    if (!isQuiet || now === judged) return;
-    judged = now;
+    if (!isStable || now === lastChecked) return;
+    lastChecked = now;
     try {
       current = readTls(files);
       renewed(current);
       log('info', 'tls.renewed', { subject: current.subject, until: new Date(current.validTo).toISOString() });
-      judge();
+      checkValidity();
     } catch (error) {
       if (!(error instanceof FarmError)) throw error;
       log('error', 'tls.refused', { code: error.code, reason: error.message, hint: error.hint });
     }
   }
-  judge();
-  const timer = setInterval(look, every).unref();
+  checkValidity();
+  const timer = setInterval(poll, every).unref();
   return () => clearInterval(timer);
 }
 
 /** Returns the text of both files, or the reason why they cannot be read. */
 function contents({ certificate, key }: TlsFiles): string {
   try {
-    return `${text(certificate, 'certificate')}\0${text(key, 'key')}`;
+    return `${readPem(certificate, 'certificate')}\0${readPem(key, 'key')}`;
   } catch (error) {
-    return sentence(error);
+    return errorMessage(error);
   }
 }

@@ -1,4 +1,4 @@
-// Limits the HTTP connections of each client and of all together: a connection over a limit is closed at once.
+// Limits HTTP connections per client and in total. Excess connections are closed immediately.
 import type { Socket } from 'node:net';
 import { ipv4FromPeer } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -6,19 +6,15 @@ import type { Log } from '../../base/log.ts';
 import { isLoopback } from './forwarded.ts';
 
 export interface ConnectionLimits {
-  /** Number of connections at once: a thousand nodes that boot together, with some to spare. */
+  /** Total limit, sized for a thousand nodes booting together, plus headroom. */
   readonly connections: number;
   /** Number of connections of one client: a browser opens six, a downloader sixteen. */
   readonly connectionsPerClient: number;
 }
 
-/** Shortest pause between two `http.busy` events, in milliseconds. */
-const busyEvery = 1000;
+const busyLogIntervalMs = 1000;
 
-/**
- * Returns the function that every new connection is to be passed to. With `behindProxy` connections from loopback are the proxy's, which asks for many
- * clients.
- */
+/** Returns a `connection` handler. With `behindProxy`, loopback is exempt from the per-client limit. */
 export function limitConnections(limits: ConnectionLimits, behindProxy: boolean, log: Log, clock: Clock): (socket: Socket) => void {
   const ofClient = new Map<string, number>();
   let connections = 0;
@@ -27,11 +23,11 @@ export function limitConnections(limits: ConnectionLimits, behindProxy: boolean,
   return (socket) => {
     const client = socket.remoteAddress ?? 'local';
     const before = ofClient.get(client) ?? 0;
-    const most = behindProxy && isLoopback(ipv4FromPeer(client)) ? limits.connections : limits.connectionsPerClient;
-    if (connections >= limits.connections || before >= most) {
+    const maxForClient = behindProxy && isLoopback(ipv4FromPeer(client)) ? limits.connections : limits.connectionsPerClient;
+    if (connections >= limits.connections || before >= maxForClient) {
       socket.destroy();
       turnedAway += 1;
-      if (Math.abs(clock.now() - busyAt) < busyEvery) return;
+      if (Math.abs(clock.now() - busyAt) < busyLogIntervalMs) return;
       log('warn', 'http.busy', { client, connections, ofClient: before, turnedAway });
       busyAt = clock.now();
       turnedAway = 0;

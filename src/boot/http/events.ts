@@ -7,15 +7,15 @@ export interface EventStream {
   end(): void;
 }
 
-/** Begins to send events, and returns a function that is called when the stream has ended. */
+/** Starts sending events. Returns a cleanup function, called when the stream ends. */
 export type EventSource = (stream: EventStream) => () => void;
 
-/** Bytes that may wait for a client which does not read. Then its connection is closed, and it begins anew when it wakes. */
-const waitingMax = 8 * 1024 * 1024;
+/** A client that falls further behind is disconnected and must reconnect. */
+const maxBufferedBytes = 8 * 1024 * 1024;
 
-/** Settles with the number of bytes sent when the stream has ended. */
+/** Resolves to the bytes sent when the stream ends. */
 export function sendEvents(source: EventSource, request: IncomingMessage, response: ServerResponse): Promise<number> {
-  // X-Accel-Buffering keeps an nginx in front from collecting the events.
+  // Disable response buffering in an nginx reverse proxy.
   response.writeHead(200, { 'Content-Type': 'text/event-stream', 'X-Accel-Buffering': 'no', Connection: 'close' });
   if (request.method === 'HEAD' || request.socket.destroyed) {
     response.end();
@@ -25,7 +25,7 @@ export function sendEvents(source: EventSource, request: IncomingMessage, respon
   const ended = source({
     send(event, data) {
       const text = `event: ${event}\ndata: ${data}\n\n`;
-      if (response.writableLength > waitingMax) response.destroy();
+      if (response.writableLength > maxBufferedBytes) response.destroy();
       if (response.destroyed || response.writableEnded) return;
       bytes += Buffer.byteLength(text);
       response.write(text);

@@ -1,24 +1,24 @@
-// Handles one HTTP request, from its head to its event in the log.
+// Handles and logs one HTTP request.
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import type { Ipv4 } from '../../base/addresses.ts';
-import { fullBudget, spend } from '../../base/budget.ts';
+import { fullBudget, spendToken } from '../../base/log-budget.ts';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
+import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import { type AnswerSending, type HttpAnswer, writeAnswer } from './answers.ts';
+import { type SendContext, type HttpResponse, writeResponse } from './responses.ts';
 import { originOf, type RequestOrigin } from './forwarded.ts';
-import { isTooSlow } from './pace.ts';
-import type { Pieces } from './pieces.ts';
+import { isTooSlow } from './slow-transfers.ts';
+import type { ChunkCache } from './chunk-cache.ts';
 import { requestTarget } from './request-target.ts';
-import type { SendTurns } from './send-turns.ts';
-import { takeUpload, type UploadTo } from './upload.ts';
+import type { SendScheduler } from './send-scheduler.ts';
+import { receiveUpload, type UploadTo } from './upload.ts';
 
 export interface HttpRequest {
   readonly method: 'GET' | 'HEAD' | 'POST';
   /** Path of the request, as in `RequestTarget`. */
   readonly path: string;
   readonly query: URLSearchParams;
-  /** Address of the client; undefined for a process of this machine, which asks over the unix socket. */
+  /** Client address; undefined on the unix socket. */
   readonly client: Ipv4 | undefined;
   readonly headers: IncomingHttpHeaders;
   /** True if the client has sent the request by HTTPS, to this server or to its proxy. */
@@ -27,63 +27,63 @@ export interface HttpRequest {
   readonly body: Buffer | undefined;
 }
 
-/** Returns the answer to a request; undefined means 404. A HEAD gets the head of the answer to a GET, so routes need not tell the two apart. */
-export type HttpRoutes = (request: HttpRequest) => Promise<HttpAnswer | undefined>;
+/** Returns the response, or undefined for 404. Routes may treat HEAD like GET. */
+export type HttpRoutes = (request: HttpRequest) => Promise<HttpResponse | undefined>;
 
 export interface ExchangeOptions {
   readonly routes: HttpRoutes;
-  /** Returns true for paths whose finished requests are logged as details only. */
+  /** Selects paths whose requests are logged at debug level. */
   readonly isRoutine?: (path: string) => boolean;
-  /** Returns true if this address is one of the farm's own: requests of others are logged within a budget. By default all addresses are the farm's. */
+  /** Whether an address belongs to the farm (default: all do). Logging for other addresses is rate-limited. */
   readonly isNode?: (client: Ipv4) => boolean;
-  /** Returns the place for the files of a PUT. Without this function a PUT gets 403. */
+  /** Returns the upload destination. If absent, PUT gets 403. */
   readonly upload?: UploadTo;
-  /** Secret by which the proxy of this machine shows that it is the proxy; see `originOf`. */
+  /** Authenticates the local reverse proxy; see `originOf`. */
   readonly proxySecret?: string;
   readonly log: Log;
   readonly clock: Clock;
 }
 
 export interface ExchangeLimits {
-  /** Bytes of the largest body of a POST: nodes and the command line post little. */
+  /** Maximum POST body in bytes. Nodes and the CLI post little. */
   readonly body: number;
-  /** Time for the body of a POST, in milliseconds. */
+  /** Timeout for a POST body, in milliseconds. */
   readonly request: number;
-  /** Bytes that a download or upload must move between two looks; see `paceBytes`. */
+  /** See `minBytesPerCheck`. */
   readonly pace: number;
 }
 
-/** A request under way. */
+/** A request in progress. */
 interface Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly client: Ipv4 | undefined;
-  /** Bytes of the body that were moved so far; undefined while no body moves. */
+  /** Body bytes transferred so far; undefined outside a transfer. */
   moved: number | undefined;
   seen: number | undefined;
-  /** Reason why the server ended the request; undefined if it did not. */
+  /** Set if the server aborted the request. */
   cut: string | undefined;
 }
 
 export class HttpExchanges {
   private readonly options: ExchangeOptions;
   private readonly limits: ExchangeLimits;
-  private readonly pieces: Pieces;
-  private readonly turns: SendTurns;
-  private readonly underWay = new Set<Exchange>();
-  private strangers: ReturnType<typeof fullBudget>;
+  private readonly chunks: ChunkCache;
+  private readonly turns: SendScheduler;
+  private readonly active = new Set<Exchange>();
+  private unknownClientBudget: ReturnType<typeof fullBudget>;
 
-  constructor(options: ExchangeOptions, limits: ExchangeLimits, pieces: Pieces, turns: SendTurns) {
+  constructor(options: ExchangeOptions, limits: ExchangeLimits, chunks: ChunkCache, turns: SendScheduler) {
     this.options = options;
     this.limits = limits;
-    this.pieces = pieces;
+    this.chunks = chunks;
     this.turns = turns;
-    this.strangers = fullBudget(options.clock.now());
+    this.unknownClientBudget = fullBudget(options.clock.now());
   }
 
-  /** Ends the downloads and uploads that have moved too little since the last call. */
-  endTheSlow(): void {
-    for (const exchange of this.underWay) {
+  /** Aborts transfers with too little progress since the last call. */
+  abortSlowTransfers(): void {
+    for (const exchange of this.active) {
       const { moved, seen } = exchange;
       if (moved === undefined) continue;
       if (isTooSlow({ moved, seen }, this.limits.pace)) {
@@ -94,57 +94,57 @@ export class HttpExchanges {
     }
   }
 
-  /** Returns the log for events that this client causes. Lines about strangers are limited by a budget. */
+  /** Returns the logger for a client, rate-limited for unknown machines. */
   logOf(client: Ipv4 | undefined): Log {
     const { log, clock, isNode } = this.options;
     if (client === undefined || isNode === undefined || isNode(client)) return log;
     return (level, event, fields) => {
-      const { allowed, suppressed, next } = spend(this.strangers, clock.now());
-      this.strangers = next;
+      const { allowed, suppressed, next } = spendToken(this.unknownClientBudget, clock.now());
+      this.unknownClientBudget = next;
       if (allowed) log(level, event, suppressed === 0 ? fields : { ...fields, suppressed });
     };
   }
 
-  /** Answers one request; settles when the connection is free for the next. Never rejects. */
+  /** Handles one request and resolves when the connection is free. Never rejects. */
   async answer(request: IncomingMessage, response: ServerResponse, isControl: boolean): Promise<void> {
     const { clock, isRoutine, proxySecret } = this.options;
     const startedAt = clock.now();
-    const asker = isControl ? ({ kind: 'peer', client: undefined } as const) : originOf(request.socket.remoteAddress, request.headers, proxySecret);
-    const client = asker.kind === 'unnamed' ? undefined : asker.client;
+    const origin = isControl ? ({ kind: 'peer', client: undefined } as const) : originOf(request.socket.remoteAddress, request.headers, proxySecret);
+    const client = origin.kind === 'unnamed' ? undefined : origin.client;
     const path = requestTarget(request.url ?? '')?.path;
-    const about = { client, method: request.method, path: printable(path ?? request.url ?? '') };
+    const logFields = { client, method: request.method, path: printable(path ?? request.url ?? '') };
     const closed = new Promise<void>((resolve) => response.once('close', resolve));
-    response.on('error', () => {}); // the event below says that the request was aborted
+    response.on('error', () => {}); // logged below as aborted
     const exchange: Exchange = { request, response, client, moved: undefined, seen: undefined, cut: undefined };
-    const sending: AnswerSending = {
-      pieces: this.pieces,
+    const sending: SendContext = {
+      chunks: this.chunks,
       turns: this.turns,
       progress: (bytes) => {
         exchange.moved = bytes;
       },
     };
-    this.underWay.add(exchange);
+    this.active.add(exchange);
     let bytes = 0;
     try {
       const chosen =
-        asker.kind === 'unnamed'
-          ? ({ kind: 'error', status: 400, message: 'The proxy did not say who asks' } as const)
-          : await this.choose(exchange, isControl, cameEncrypted(request, asker));
-      if (chosen !== undefined) bytes = await writeAnswer(chosen, request, response, sending);
+        origin.kind === 'unnamed'
+          ? ({ kind: 'error', status: 400, message: 'The proxy did not send the client address' } as const)
+          : await this.route(exchange, isControl, cameEncrypted(request, origin));
+      if (chosen !== undefined) bytes = await writeResponse(chosen, request, response, sending);
     } catch (error) {
       const stack = error instanceof FarmError || systemCode(error) !== undefined || !(error instanceof Error) ? undefined : error.stack;
       const hint = error instanceof FarmError ? error.hint : undefined;
-      this.options.log('error', 'http.failed', { ...about, reason: sentence(error), hint, stack });
+      this.options.log('error', 'http.failed', { ...logFields, reason: errorMessage(error), hint, stack });
       if (response.headersSent) response.destroy();
-      else bytes = await writeAnswer({ kind: 'error', status: 500, message: 'The server could not answer this; see its log' }, request, response, sending);
+      else bytes = await writeResponse({ kind: 'error', status: 500, message: 'The server could not answer this; see its log' }, request, response, sending);
     }
     await closed;
-    this.underWay.delete(exchange);
-    // The commands of farm ask over the control socket, and nobody needs a report of that.
+    this.active.delete(exchange);
+    // CLI requests on the control socket are not worth logging.
     const routine = isControl || (path !== undefined && isRoutine?.(path) === true);
-    const logBounded = this.logOf(client);
-    logBounded(routine ? 'debug' : 'info', 'http.done', {
-      ...about,
+    const rateLimitedLog = this.logOf(client);
+    rateLimitedLog(routine ? 'debug' : 'info', 'http.done', {
+      ...logFields,
       status: response.headersSent ? response.statusCode : undefined,
       bytes,
       seconds: (clock.now() - startedAt) / 1000,
@@ -153,19 +153,19 @@ export class HttpExchanges {
     });
   }
 
-  /** Chooses the answer. Returns undefined if the client went away before its request was complete. */
-  private async choose(exchange: Exchange, isControl: boolean, isEncrypted: boolean): Promise<HttpAnswer | undefined> {
+  /** Returns the response, or undefined if the client disconnected mid-request. */
+  private async route(exchange: Exchange, isControl: boolean, isEncrypted: boolean): Promise<HttpResponse | undefined> {
     const { request, response, client } = exchange;
     const { method } = request;
     const target = requestTarget(request.url ?? '');
-    if (target === undefined) return { kind: 'error', status: 400, message: 'This is no path' };
-    if (method === 'PUT') return this.take(exchange, target.path);
+    if (target === undefined) return { kind: 'error', status: 400, message: 'Invalid request path' };
+    if (method === 'PUT') return this.handleUpload(exchange, target.path);
     if (method !== 'GET' && method !== 'HEAD' && method !== 'POST') {
       response.setHeader('Allow', 'GET, HEAD, POST, PUT');
       return { kind: 'error', status: 405, message: `${method} is not served here` };
     }
     if (!isControl && client === undefined) return { kind: 'error', status: 400, message: 'Only IPv4 is served here' };
-    const body = method === 'POST' ? await bodyOf(request, this.limits) : undefined;
+    const body = method === 'POST' ? await readBody(request, this.limits) : undefined;
     if (body === 'gone') return undefined;
     if (body === 'too large' || body === 'too slow') {
       response.setHeader('Connection', 'close'); // the rest of the body is not worth reading
@@ -177,11 +177,11 @@ export class HttpExchanges {
     return found ?? { kind: 'error', status: 404, message: `There is nothing at ${printable(target.path)}` };
   }
 
-  private async take(exchange: Exchange, path: string): Promise<HttpAnswer | undefined> {
+  private async handleUpload(exchange: Exchange, path: string): Promise<HttpResponse | undefined> {
     const { request, response, client } = exchange;
     const place = client === undefined ? undefined : this.options.upload?.(client);
     exchange.moved = 0;
-    const taken = await takeUpload(place, path, request, (bytes) => {
+    const taken = await receiveUpload(place, path, request, (bytes) => {
       exchange.moved = bytes;
     });
     exchange.moved = undefined;
@@ -195,36 +195,36 @@ export class HttpExchanges {
   }
 }
 
-function cameEncrypted({ headers, socket }: IncomingMessage, asker: RequestOrigin): boolean {
-  return asker.kind === 'forwarded' ? headers['x-forwarded-proto'] === 'https' : 'encrypted' in socket;
+function cameEncrypted({ headers, socket }: IncomingMessage, origin: RequestOrigin): boolean {
+  return origin.kind === 'forwarded' ? headers['x-forwarded-proto'] === 'https' : 'encrypted' in socket;
 }
 
-/** Reads the body of a POST by events: leaving a `for await` early would close the connection, and the client would not learn why. */
-function bodyOf(request: IncomingMessage, limits: ExchangeLimits): Promise<Buffer | 'too large' | 'too slow' | 'gone'> {
+/** Uses events, because leaving a `for await` early would close the connection before the error response. */
+function readBody(request: IncomingMessage, limits: ExchangeLimits): Promise<Buffer | 'too large' | 'too slow' | 'gone'> {
   return new Promise((resolve) => {
     const late = setTimeout(() => resolve('too slow'), limits.request);
     request.once('close', () => clearTimeout(late));
-    let pieces: Buffer[] = [];
+    let chunks: Buffer[] = [];
     let length = 0;
-    request.on('data', (piece: Buffer) => {
-      length += piece.length;
+    request.on('data', (chunk: Buffer) => {
+      length += chunk.length;
       if (length <= limits.body) {
-        pieces.push(piece);
+        chunks.push(chunk);
       } else {
-        pieces = []; // the rest of the body is read and dropped until the answer is out
+        chunks = []; // discard the rest of the body until the response is sent
         resolve('too large');
       }
     });
     request.once('end', () => {
       clearTimeout(late);
-      resolve(Buffer.concat(pieces));
+      resolve(Buffer.concat(chunks));
     });
     request.once('error', () => resolve('gone'));
     request.once('close', () => resolve('gone'));
   });
 }
 
-/** Makes a text that a remote machine chose fit for a terminal. */
+/** Sanitizes untrusted text for a terminal. */
 function printable(text: string): string {
   return text.replace(/\p{C}/gu, '?').slice(0, 400);
 }

@@ -3,19 +3,16 @@ import { chmod, lstat, unlink } from 'node:fs/promises';
 import { connect, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import type { Ipv4 } from '../../base/addresses.ts';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
-import { takePassed } from '../../base/network/passed-sockets.ts';
-import { giveToOwner } from '../../base/owner.ts';
+import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { claimPassedSocket } from '../../base/network/passed-sockets.ts';
+import { chownToDirectoryOwner } from '../../base/owner.ts';
 
-/**
- * The port or socket to listen on. Port 0 lets the system choose. A unix socket is for this user only (mode 0600), and replaces one that a dead server left
- * behind.
- */
-export type HttpPlace = { readonly address: Ipv4; readonly port: number } | { readonly socketPath: string };
+/** Port 0 picks a free port. A unix socket gets mode 0600 and replaces a stale one. */
+export type HttpEndpoint = { readonly address: Ipv4; readonly port: number } | { readonly socketPath: string };
 
 /** Makes the server listen. Throws `FarmError`: `port.taken`, `port.privilege`, `address.absent`, `port.failed`. */
-export async function listen(server: Server, place: HttpPlace): Promise<void> {
-  if ('socketPath' in place) await removeStale(place.socketPath);
+export async function listen(server: Server, endpoint: HttpEndpoint): Promise<void> {
+  if ('socketPath' in endpoint) await removeStale(endpoint.socketPath);
   try {
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
@@ -23,47 +20,47 @@ export async function listen(server: Server, place: HttpPlace): Promise<void> {
         server.off('error', reject);
         resolve();
       };
-      if ('socketPath' in place) server.listen(place.socketPath, bound);
+      if ('socketPath' in endpoint) server.listen(endpoint.socketPath, bound);
       else {
-        const fd = takePassed({ transport: 'tcp', ...place });
-        server.listen(fd === undefined ? { port: place.port, host: place.address } : { fd }, bound);
+        const fd = claimPassedSocket({ transport: 'tcp', ...endpoint });
+        server.listen(fd === undefined ? { port: endpoint.port, host: endpoint.address } : { fd }, bound);
       }
     });
-    if ('socketPath' in place) {
-      await chmod(place.socketPath, 0o600);
-      giveToOwner(place.socketPath, dirname(place.socketPath));
+    if ('socketPath' in endpoint) {
+      await chmod(endpoint.socketPath, 0o600);
+      chownToDirectoryOwner(endpoint.socketPath, dirname(endpoint.socketPath));
     }
   } catch (error) {
     server.close();
-    throw bindError(place, error);
+    throw bindError(endpoint, error);
   }
 }
 
-function bindError(place: HttpPlace, error: unknown): FarmError {
+function bindError(endpoint: HttpEndpoint, error: unknown): FarmError {
   const code = systemCode(error);
-  if ('socketPath' in place) {
-    return new FarmError('port.failed', `the control socket ${place.socketPath} cannot be made: ${sentence(error)}`, 'check its directory', error);
+  if ('socketPath' in endpoint) {
+    return new FarmError('port.failed', `the control socket ${endpoint.socketPath} cannot be made: ${errorMessage(error)}`, 'check its directory', error);
   }
-  const where = `TCP port ${place.port} of ${place.address}`;
+  const where = `TCP port ${endpoint.port} of ${endpoint.address}`;
   switch (code) {
     case 'EADDRINUSE':
-      return new FarmError('port.taken', `${where} is used by another program`, `find it with: ss -ltnp 'sport = :${place.port}'`, error);
+      return new FarmError('port.taken', `${where} is used by another program`, `find it with: ss -ltnp 'sport = :${endpoint.port}'`, error);
     case 'EACCES':
     case 'EPERM':
       return new FarmError('port.privilege', `${where} may not be opened by this user`, 'run as root, or choose a port above 1023', error);
     case 'EADDRNOTAVAIL':
       return new FarmError(
         'address.absent',
-        `${where}: this machine does not have the address ${place.address}`,
+        `${where}: this machine does not have the address ${endpoint.address}`,
         'list its addresses with: ip -br address',
         error,
       );
     default:
-      return new FarmError('port.failed', `${where} cannot be opened: ${sentence(error)}`, undefined, error);
+      return new FarmError('port.failed', `${where} cannot be opened: ${errorMessage(error)}`, undefined, error);
   }
 }
 
-/** Removes a unix socket that nobody listens on any more; a listener or anything else at that path is left alone. */
+/** Removes a stale unix socket. Throws if the path is a live socket or another kind of file. */
 async function removeStale(path: string): Promise<void> {
   const stats = await lstat(path).catch((error: unknown) => {
     if (systemCode(error) === 'ENOENT') return undefined;
@@ -82,9 +79,9 @@ async function removeStale(path: string): Promise<void> {
   await unlink(path);
 }
 
-/** Returns the text that `Service.sockets` has for the port or socket. */
-export function socketName(server: Server, place: HttpPlace): string {
+/** Formats the endpoint for `Service.sockets`. */
+export function socketName(server: Server, endpoint: HttpEndpoint): string {
   const bound = server.address();
-  if ('socketPath' in place) return `unix ${place.socketPath}`;
-  return `tcp ${place.address}:${typeof bound === 'object' && bound !== null ? bound.port : place.port}`;
+  if ('socketPath' in endpoint) return `unix ${endpoint.socketPath}`;
+  return `tcp ${endpoint.address}:${typeof bound === 'object' && bound !== null ? bound.port : endpoint.port}`;
 }

@@ -1,4 +1,4 @@
-// Writes the configuration of an nginx that stands in front of a farm and sends the large files of images itself.
+// Generates the configuration for an nginx reverse proxy that serves large image files itself.
 import type { Ipv4 } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { proxyHeader } from './forwarded.ts';
@@ -6,14 +6,14 @@ import { proxyHeader } from './forwarded.ts';
 export interface NginxValues {
   /** Name of the farm. */
   readonly name: string;
-  /** The server's addresses on which nginx listens, and the port that nodes are told. */
+  /** Listen addresses, and the port advertised to nodes. */
   readonly addresses: readonly Ipv4[];
   readonly port: number;
   /** Absolute paths of the certificate and its key, and the port of HTTPS. */
   readonly tls?: { readonly certificate: string; readonly key: string; readonly port: number } | undefined;
   /** Port on loopback on which farm serves HTTP. */
   readonly backend: number;
-  /** Secret that shows farm that a request comes from nginx; see `originOf`. */
+  /** Authenticates nginx to farm; see `originOf`. */
   readonly secret: string;
   /** Absolute path of the directory that has `images/`. */
   readonly directory: string;
@@ -36,7 +36,7 @@ export function nginxConfiguration(values: NginxValues): string {
     'proxy_set_header Connection "";',
     'proxy_set_header Host $http_host;',
     'proxy_set_header X-Forwarded-Proto $scheme;',
-    'proxy_set_header X-Forwarded-For $remote_addr;', // $proxy_add_x_forwarded_for would add the client's own claims, which must not count
+    'proxy_set_header X-Forwarded-For $remote_addr;', // $proxy_add_x_forwarded_for would include untrusted client values
     `proxy_set_header ${proxyHeader} ${quoted(secret)};`,
   ];
   return `# nginx in front of the farm ${name}, made by: farm nginx
@@ -110,7 +110,7 @@ function indented(blanks: number, lines: readonly string[]): string {
 /** Puts a value in quotes. nginx has no way to write a dollar sign in a value that may contain variables. */
 function quoted(text: string): string {
   if (/[$\p{Cc}]/u.test(text)) {
-    throw new FarmError('nginx.path', `nginx cannot be told the path ${JSON.stringify(text)}`, 'use a path without dollar signs and control characters');
+    throw new FarmError('nginx.path', `the path ${JSON.stringify(text)} cannot be used in an nginx configuration`, 'use a path without dollar signs and control characters');
   }
   return `"${text.replace(/["\\]/g, '\\$&')}"`;
 }

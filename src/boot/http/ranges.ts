@@ -1,5 +1,4 @@
-// Decides the answer to conditional requests and range requests: RFC 9110 sections 13 and 14.
-// Of ranges only single byte ranges are served.
+// Evaluates conditional and range requests (RFC 9110 sections 13 and 14). Only single byte ranges are supported.
 
 export interface ConditionalHeaders {
   readonly 'if-none-match'?: string | undefined;
@@ -46,13 +45,10 @@ function matchesAny(list: string, etag: string): boolean {
 function notModifiedSince(date: string | undefined, modified: number | undefined): boolean {
   if (date === undefined || modified === undefined) return false;
   // biome-ignore lint/style/noRestrictedGlobals: Date.parse reads text, not the clock
-  return Math.floor(modified / 1000) * 1000 <= Date.parse(date); // the comparison is false for a date that cannot be read
+  return Math.floor(modified / 1000) * 1000 <= Date.parse(date); // false for an unparsable date
 }
 
-/**
- * Returns true if the client may go on with the part that it has: If-Range holds the version of that part, and if the file has changed the client gets the
- * whole (RFC 9110 13.1.5).
- */
+/** Evaluates If-Range: if the file has changed, the client gets all of it (RFC 9110 13.1.5). */
 function mayResume(condition: string | undefined, of: Representation): boolean {
   if (condition === undefined || condition.trim() === of.etag) return true;
   // biome-ignore lint/style/noRestrictedGlobals: Date.parse reads text, not the clock

@@ -1,22 +1,16 @@
 // Reads the path and the query of an HTTP request line (RFC 9112 3.2).
 
 export interface RequestTarget {
-  /**
-   * Path without `.`, `..` and doubled slashes. It begins with `/`, and ends with one only if the client's did. It is decoded to Unicode, so `%` and blanks
-   * are themselves.
-   */
+  /** Percent-decoded absolute path without `.`, `..` or doubled slashes. A trailing slash is preserved. */
   readonly path: string;
   readonly query: URLSearchParams;
 }
 
 const utf8 = new TextDecoder('utf-8', { fatal: true });
 
-/**
- * Returns undefined for a target that is no path: `*`, NUL, bytes that are not UTF-8, or a path that climbs above the root. `//` is taken for `/`, because
- * UEFI clients follow no redirect to the tidy name. A `%` without two hex digits stands for itself.
- */
+/** Returns undefined for `*`, NUL, invalid UTF-8 or a path that escapes the root. Collapses `//`, because UEFI clients do not follow redirects. A `%` without two hex digits is literal. */
 export function requestTarget(url: string): RequestTarget | undefined {
-  const local = url.replace(/^https?:\/\/[^/?#]*/i, ''); // every server must take the absolute form, with scheme and host (RFC 9112 3.2.2)
+  const local = url.replace(/^https?:\/\/[^/?#]*/i, ''); // servers must accept the absolute form (RFC 9112 3.2.2)
   const [wanted = ''] = local.split('#', 1);
   const mark = wanted.indexOf('?');
   const encoded = mark === -1 ? wanted : wanted.slice(0, mark);
@@ -42,6 +36,6 @@ function decoded(text: string): string | undefined {
   try {
     return utf8.decode(Buffer.from(bytes, 'latin1'));
   } catch {
-    return undefined; // the decoder throws for one reason only: the bytes are not UTF-8
+    return undefined; // invalid UTF-8
   }
 }

@@ -1,32 +1,31 @@
-// The HTTP/1.1 server of boot files, of the page and of the local control socket: RFC 9110 and 9112.
+// HTTP/1.1 server for boot files, the web UI and the control socket (RFC 9110, 9112).
 import { createServer as createPlain, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createSecure } from 'node:https';
 import type { Socket, Server as StreamServer } from 'node:net';
 import { ipv4FromPeer } from '../../base/addresses.ts';
-import { sentence, systemCode } from '../../base/errors.ts';
+import { errorMessage, systemCode } from '../../base/errors.ts';
 import type { Service } from '../../base/service.ts';
 import { readTls, type TlsFiles, type TlsMaterial, watchTls } from './certificate.ts';
 import { type ConnectionLimits, limitConnections } from './connection-limits.ts';
 import { type ExchangeLimits, type ExchangeOptions, HttpExchanges } from './exchange.ts';
-import { type HttpPlace, listen, socketName } from './listen.ts';
-import { paceBytes, paceEvery } from './pace.ts';
-import { Pieces } from './pieces.ts';
-import { SendTurns } from './send-turns.ts';
+import { type HttpEndpoint, listen, socketName } from './listen.ts';
+import { minBytesPerCheck, progressCheckIntervalMs } from './slow-transfers.ts';
+import { ChunkCache } from './chunk-cache.ts';
+import { SendScheduler } from './send-scheduler.ts';
 
 export type { HttpRequest, HttpRoutes } from './exchange.ts';
 
 export interface HttpLimits extends ConnectionLimits, ExchangeLimits {
-  /** Time for the head of a request, and for the TLS handshake before the first, in milliseconds. */
+  /** Timeout for request headers and the TLS handshake, in milliseconds. */
   readonly head: number;
-  /** Time without a byte in either direction while an answer is under way, in milliseconds: longer than a ROM needs to unpack what it has. */
+  /** Idle timeout during a response, in milliseconds. Longer than a boot ROM pauses to decompress. */
   readonly idle: number;
-  /** Time for which a connection is kept for the next request, in milliseconds. */
+  /** Keep-alive timeout in milliseconds. */
   readonly keepAlive: number;
-  /** Pause between two looks at how far each download has come, in milliseconds. */
-  readonly paceEvery: number;
-  /** Number of requests that a client may send before the first is answered. */
+  readonly progressCheckIntervalMs: number;
+  /** Maximum pipelined requests per connection. */
   readonly pipelined: number;
-  /** Time that answers under way get to end when the server closes, in milliseconds. */
+  /** Grace period for active responses at shutdown, in milliseconds. */
   readonly closing: number;
 }
 
@@ -38,25 +37,25 @@ const defaultLimits: HttpLimits = {
   request: 30_000,
   idle: 120_000,
   keepAlive: 15_000,
-  pace: paceBytes,
-  paceEvery,
+  pace: minBytesPerCheck,
+  progressCheckIntervalMs,
   pipelined: 32,
   closing: 5000,
 };
 
-/** Parts that several servers of one process can share: the files in memory, and the turns at sending. */
+/** State that the servers of one process can share. */
 export interface HttpShared {
-  readonly pieces: Pieces;
-  readonly turns: SendTurns;
+  readonly chunks: ChunkCache;
+  readonly turns: SendScheduler;
 }
 
 export interface HttpTls extends TlsFiles {
   readonly port: number;
-  /** Pause between two looks at the files of certificate and key, in milliseconds. */
+  /** Poll interval for the certificate and key files, in milliseconds. */
   readonly every?: number;
 }
 
-export type HttpServerOptions = HttpPlace &
+export type HttpServerOptions = HttpEndpoint &
   ExchangeOptions & {
     /** Certificate and port of a second listener on the same address, for the same routes. */
     readonly tls?: HttpTls | undefined;
@@ -71,35 +70,35 @@ export type HttpServerOptions = HttpPlace &
 export async function startHttpServer(options: HttpServerOptions): Promise<Service> {
   const { log, clock } = options;
   const limits: HttpLimits = { ...defaultLimits, ...options.limits };
-  const shared = options.shared ?? { pieces: new Pieces(clock), turns: new SendTurns() };
-  const exchanges = new HttpExchanges(options, limits, shared.pieces, shared.turns);
+  const shared = options.shared ?? { chunks: new ChunkCache(clock), turns: new SendScheduler() };
+  const exchanges = new HttpExchanges(options, limits, shared.chunks, shared.turns);
   const admit = limitConnections(limits, options.proxySecret !== undefined, log, clock);
   const servers: Server[] = [];
   const sockets: string[] = [];
   let stopWatching = () => {};
   let closing: Promise<void> | undefined;
 
-  async function begin(server: Server, place: HttpPlace): Promise<void> {
+  async function startListener(server: Server, endpoint: HttpEndpoint): Promise<void> {
     server.timeout = limits.idle;
-    const queue = openQueue(limits.pipelined, async (request, response) => {
-      await exchanges.answer(request, response, 'socketPath' in place);
+    const queue = serializeRequests(limits.pipelined, async (request, response) => {
+      await exchanges.answer(request, response, 'socketPath' in endpoint);
       if (closing !== undefined) server.closeIdleConnections();
     });
     server.on('request', queue);
     server.on('clientError', (error, socket: Socket) => {
-      const logBounded = exchanges.logOf(ipv4FromPeer(socket.remoteAddress ?? ''));
-      if (systemCode(error) !== 'ECONNRESET') logBounded('debug', 'http.malformed', { reason: sentence(error) });
+      const rateLimitedLog = exchanges.logOf(ipv4FromPeer(socket.remoteAddress ?? ''));
+      if (systemCode(error) !== 'ECONNRESET') rateLimitedLog('debug', 'http.malformed', { reason: errorMessage(error) });
       refuse(error, socket);
     });
-    await listen(server, place);
-    server.on('error', (error) => log('warn', 'http.socket', { reason: sentence(error) }));
+    await listen(server, endpoint);
+    server.on('error', (error) => log('warn', 'http.socket', { reason: errorMessage(error) }));
     servers.push(server);
-    sockets.push(socketName(server, place));
+    sockets.push(socketName(server, endpoint));
   }
 
   async function close(): Promise<void> {
     stopWatching();
-    clearInterval(looking);
+    clearInterval(progressTimer);
     const ended = servers.map((server) => new Promise<void>((resolve) => server.close(() => resolve())));
     for (const server of servers) server.closeIdleConnections();
     const grace = setTimeout(() => {
@@ -109,17 +108,17 @@ export async function startHttpServer(options: HttpServerOptions): Promise<Servi
     clearTimeout(grace);
   }
 
-  const looking = setInterval(() => exchanges.endTheSlow(), limits.paceEvery).unref();
+  const progressTimer = setInterval(() => exchanges.abortSlowTransfers(), limits.progressCheckIntervalMs).unref();
   try {
     const plain = createPlain(timing(limits));
     plain.on('connection', admit);
-    await begin(plain, options);
+    await startListener(plain, options);
     if (options.tls !== undefined && !('socketPath' in options)) {
       const { tls } = options;
       const material = readTls(tls);
       const secure = createSecure({ ...timing(limits), handshakeTimeout: limits.head, ...pair(material) });
       secure.on('connection', admit);
-      await begin(secure, { address: options.address, port: tls.port });
+      await startListener(secure, { address: options.address, port: tls.port });
       const renewed = (next: TlsMaterial) => secure.setSecureContext(pair(next));
       stopWatching = watchTls({ files: tls, served: material, renewed, log, clock, every: tls.every });
     }
@@ -140,7 +139,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<Servi
 function timing(limits: HttpLimits) {
   return {
     headersTimeout: limits.head,
-    requestTimeout: 0, // bodies have limits of their own: a POST a time, an upload a pace
+    requestTimeout: 0, // bodies have their own limits: a timeout for POST, a minimum rate for uploads
     keepAliveTimeout: limits.keepAlive,
     connectionsCheckingInterval: Math.min(limits.head, 5000),
   };
@@ -150,7 +149,7 @@ function pair({ cert, key }: TlsMaterial) {
   return { cert, key };
 }
 
-/** Answers bytes that were no request, and closes the connection. A client that speaks no TLS either (ERR_SSL_, ERR_TLS_) could not read an answer. */
+/** Rejects a malformed request and closes the connection. After a TLS error (ERR_SSL_, ERR_TLS_) no response is possible. */
 function refuse(error: Error, socket: Socket): void {
   const isHttp = /^(HPE_|ERR_HTTP_)/.test(systemCode(error) ?? '');
   if (isHttp && socket.writable) socket.end(`HTTP/1.1 ${malformedStatus(error)}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`);
@@ -168,23 +167,20 @@ function malformedStatus(error: Error): string {
   }
 }
 
-/**
- * Returns a handler that answers the requests of one connection one after the other (RFC 9112 9.3.2): node:http hands over all requests that a client has
- * pipelined at once, and each would hold a file open. A client that sends more than `most` ahead is cut off.
- */
-function openQueue(most: number, answer: (request: IncomingMessage, response: ServerResponse) => Promise<void>) {
+/** Handles each connection's requests in sequence (RFC 9112 9.3.2). node:http emits pipelined requests all at once, and each would hold a file open. Clients exceeding `maxPipelined` are disconnected. */
+function serializeRequests(maxPipelined: number, answer: (request: IncomingMessage, response: ServerResponse) => Promise<void>) {
   const queues = new WeakMap<StreamServer | Socket, { tail: Promise<void>; length: number }>();
   return (request: IncomingMessage, response: ServerResponse): void => {
     const { socket } = request;
     const queue = queues.get(socket) ?? { tail: Promise.resolve(), length: 0 };
     queues.set(socket, queue);
-    if (queue.length > most) {
+    if (queue.length > maxPipelined) {
       socket.destroy();
       return;
     }
     queue.length += 1;
     queue.tail = queue.tail.then(async () => {
-      // node:http gives no socket to a response behind an answer that closed the connection: such a response would never end.
+      // A response queued behind one that closed the connection gets no socket and would never finish.
       if (!socket.destroyed && response.socket !== null) await answer(request, response);
       queue.length -= 1;
     });

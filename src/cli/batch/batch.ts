@@ -1,4 +1,4 @@
-// farm batch: serves the batch queue, and accepts nodes that have less hardware than they had.
+// farm batch: runs the batch queue and accepts reduced node hardware.
 
 import { realpathSync } from 'node:fs';
 import { Command, Option } from 'commander';
@@ -7,8 +7,8 @@ import { type LogFormat, openLog } from '../../base/log.ts';
 import { run } from '../../base/processes.ts';
 import { serveBatch } from '../../batch/controller.ts';
 import { changeKnownHardware, cpusOf } from '../../batch/known-hardware.ts';
-import { batchPlaces } from '../../batch/places.ts';
-import type { PowerOrder } from '../../batch/sleep.ts';
+import { batchPaths } from '../../batch/paths.ts';
+import type { BatchPowerRequest } from '../../batch/sleep.ts';
 import { requireBatch } from '../../farm/config/batch-setting.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
@@ -19,18 +19,18 @@ import { farmDirectory } from '../options.ts';
 import { commandPath } from '../package.ts';
 
 export function batchCommand(): Command {
-  return new Command('batch').description('the batch queue of `batch: slurm`').addCommand(batchServe()).addCommand(batchAccept());
+  return new Command('batch').description('manage the batch queue (`batch: slurm`)').addCommand(batchServe()).addCommand(batchAccept());
 }
 
 function batchServe(): Command {
   return new Command('serve')
-    .description('run slurmctld and keep it told of the nodes, in the foreground; farm serve starts this')
-    .addOption(new Option('--log-format <format>', 'for people or for programs').choices(['pretty', 'json']).default('pretty'))
-    .option('-v, --verbose', "log more: every line of slurmctld's")
+    .description('run slurmctld in the foreground and keep its node list current (started by farm serve)')
+    .addOption(new Option('--log-format <format>', 'log output format').choices(['pretty', 'json']).default('pretty'))
+    .option('-v, --verbose', 'log all slurmctld output')
     .action(async ({ logFormat, verbose }: { readonly logFormat: LogFormat; readonly verbose?: boolean }, command: Command) => {
       const directory = realpathSync(farmDirectory(command));
-      const interrupts = openInterrupts(new FarmError('batch.interrupted', 'the queue was told to end'));
-      const power = async ({ order, nodes }: PowerOrder): Promise<void> => {
+      const interrupts = openInterrupts(new FarmError('batch.interrupted', 'the queue was interrupted'));
+      const power = async ({ order, nodes }: BatchPowerRequest): Promise<void> => {
         await run(process.execPath, [commandPath, '-C', directory, 'power', order, ...nodes, ...(order === 'off' ? ['--soft'] : [])]);
       };
       const log = openLog(logFormat, process.stdout, verbose === true ? 'debug' : 'info');
@@ -39,7 +39,7 @@ function batchServe(): Command {
 }
 
 function batchAccept(): Command {
-  return withExclude(new Command('accept').description('let nodes that have lost memory or processors take jobs again, with what they have now'))
+  return withExclude(new Command('accept').description('accept the current hardware of nodes that lost memory or CPUs, so they run jobs again'))
     .argument('<nodes...>', nodesArgument)
     .action(async (sets: string[], options: ExcludeOption, command: Command) => {
       const directory = farmDirectory(command);
@@ -47,12 +47,12 @@ function batchAccept(): Command {
       requireBatch(farm);
       const nodes = chosenNodes(options, sets)(farm);
       const reported = new Map((await fetchStatus(directory)).nodes.map(({ name, agent }) => [name, agent?.hardware]));
-      const silent = nodes.map(({ name }) => name).filter((name) => reported.get(name) === undefined);
-      if (silent.length > 0) throw new FarmError('batch.unreported', `the hardware of ${foldNames(silent)} is not reported now`, 'nodes must run: farm status');
-      await changeKnownHardware(batchPlaces(directory).hardware, nodes, ({ name }) => reported.get(name));
+      const unreported = nodes.map(({ name }) => name).filter((name) => reported.get(name) === undefined);
+      if (unreported.length > 0) throw new FarmError('batch.unreported', `the hardware of ${foldNames(unreported)} is not reported now`, 'the nodes must be running: farm status');
+      await changeKnownHardware(batchPaths(directory).hardware, nodes, ({ name }) => reported.get(name));
       for (const { name } of nodes) {
         const hardware = reported.get(name);
-        if (hardware !== undefined) console.log(`${name}: ${cpusOf(hardware)} processors, ${hardware.memoryMiB} MB`);
+        if (hardware !== undefined) console.log(`${name}: ${cpusOf(hardware)} CPUs, ${hardware.memoryMiB} MB`);
       }
     });
 }

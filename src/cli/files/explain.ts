@@ -1,8 +1,8 @@
 // farm explain: says which file a node gets for a path, and why.
 import { Command } from 'commander';
-import type { WhyObject, WhyVersion } from '../../farm/explain/explain-layers.ts';
+import type { ExplainedObject, ExplainedVersion } from '../../farm/explain/explain-layers.ts';
 import { explainNode } from '../../farm/explain/explain-node.ts';
-import type { PathWhy, WhyComponent } from '../../farm/explain/explain-path.ts';
+import type { PathExplanation, ExplainedComponent } from '../../farm/explain/explain-path.ts';
 import { LiveFarm } from '../../farm/published/live.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 import { builtinOverlay } from '../package.ts';
@@ -15,18 +15,18 @@ interface ExplainOptions {
   readonly json?: boolean;
 }
 
-/** Versions for other nodes that people are shown; a file with one version for each node of a large farm has thousands. */
-const othersShown = 3;
+/** A file with per-node versions can have thousands. */
+const maxOtherVersions = 3;
 
 export function explainCommand(): Command {
   const id = numberArgument(0, 0xffff_ffff);
   return new Command('explain')
-    .description('which file a node gets for a path, and why')
-    .argument('<node>', 'its name')
-    .argument('<path>', 'the path on the node')
-    .option('--uid <uid>', 'asked by this user there', id)
-    .option('--gid <gid>', 'and this group', id)
-    .option('--json', 'for programs')
+    .description('show which file a node gets for a path, and why')
+    .argument('<node>', 'node name')
+    .argument('<path>', 'path on the node')
+    .option('--uid <uid>', 'look up the path as this user ID', id)
+    .option('--gid <gid>', 'look up the path as this group ID', id)
+    .option('--json', 'output as JSON')
     .action((node: string, path: string, options: ExplainOptions, command: Command) => {
       const directory = farmDirectory(command);
       const live = new LiveFarm({ directory, builtinOverlay, programFiles: programFiles(), log: () => {} });
@@ -36,13 +36,13 @@ export function explainCommand(): Command {
     });
 }
 
-/** Builds the user for whom access is checked; with only a uid or only a gid, the other number belongs to nobody. */
+/** Builds the credentials for the lookup. An omitted uid or gid matches nothing. */
 function userOf({ uid, gid }: ExplainOptions) {
   return uid === undefined && gid === undefined ? {} : { user: { uid: uid ?? -1, gids: gid === undefined ? [] : [gid] } };
 }
 
-/** Writes the explanation for people. */
-export function pathText({ node, path, image, leads, object, missing, components, notes }: PathWhy): string {
+/** Formats the explanation as text. */
+export function pathText({ node, path, image, leads, object, missing, components, notes }: PathExplanation): string {
   const reason = missing?.startsWith(`${path}: `) === true ? missing.slice(path.length + 2) : missing;
   const head = object === undefined ? `${node} finds nothing at ${path}: ${reason}` : `${node} gets ${path} from ${source(object, image)}`;
   const further = leads !== undefined && leads !== path ? [`  it leads to ${leads}`] : [];
@@ -51,29 +51,29 @@ export function pathText({ node, path, image, leads, object, missing, components
   return `${[head, ...further, ...what, ...notes.map((note) => `  note: ${note}`)].join('\n')}\n${rows.length === 0 ? '' : table(rows)}`;
 }
 
-function source({ layer, stored, from }: WhyObject, image: string): string {
+function source({ layer, stored, from }: ExplainedObject, image: string): string {
   const where = { private: 'its private tree', overlay: 'the overlays', image: `image ${image}`, shared: 'the shared tree' }[layer];
   return `${where}: ${stored === '' ? '/' : stored}${from === undefined ? '' : `, made of ${from}`}`;
 }
 
-function objectText({ kind, mode, uid, gid, size, at }: WhyObject): string {
+function objectText({ kind, mode, uid, gid, size, at }: ExplainedObject): string {
   return `${kind}, mode ${mode.toString(8).padStart(4, '0')}, owner ${uid}:${gid}, ${size} bytes${at === undefined ? '' : `, ${at}`}`;
 }
 
-function rowsOf({ path, versions, target, says }: WhyComponent): readonly (readonly string[])[] {
+function rowsOf({ path, versions, target, says }: ExplainedComponent): readonly (readonly string[])[] {
   const mine = versions.filter(({ verdict }) => verdict !== 'other');
   const others = versions.filter(({ verdict }) => verdict === 'other');
-  const more = others.length > othersShown ? [['', '', `and ${others.length - othersShown} more versions`, 'not for this node']] : [];
+  const more = others.length > maxOtherVersions ? [['', '', `and ${others.length - maxOtherVersions} more versions`, 'not for this node']] : [];
   const rows = [
     ...(says === undefined ? [] : [['shared', '', says]]),
-    ...[...mine, ...others.slice(0, othersShown)].map(versionRow),
+    ...[...mine, ...others.slice(0, maxOtherVersions)].map(versionRow),
     ...more.map((row) => row.slice(1)),
     ...(target === undefined ? [] : [['', '', `a symlink to ${target}`]]),
   ];
   return (rows.length === 0 ? [['', '', 'no layer has it']] : rows).map((row, index) => [`  ${index === 0 ? path : ''}`, ...row]);
 }
 
-function versionRow({ layer, stored, verdict, says, from }: WhyVersion): readonly string[] {
-  const words = { taken: 'taken', lost: 'not taken', other: 'not taken' };
-  return [layer, stored, `${words[verdict]}: ${says}${from === undefined ? '' : ` (${from})`}`];
+function versionRow({ layer, stored, verdict, says, from }: ExplainedVersion): readonly string[] {
+  const labels = { taken: 'taken', lost: 'not taken', other: 'not taken' };
+  return [layer, stored, `${labels[verdict]}: ${says}${from === undefined ? '' : ` (${from})`}`];
 }

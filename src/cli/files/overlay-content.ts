@@ -1,4 +1,4 @@
-// farm overlay show and diff: print a file of the overlays as it is written, or as one node gets it.
+// farm overlay show and diff: print overlay files as source or rendered for a node.
 import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { createTwoFilesPatch } from 'diff';
@@ -9,8 +9,8 @@ import { type Node, tagClient } from '../../farm/config/farm.ts';
 import { withAccounts } from '../../farm/config/server-account-files.ts';
 import { readKey } from '../../farm/edit/key-file.ts';
 import { hostKeys } from '../../farm/published/host-keys.ts';
-import { findTemplate, inForce, type OverlayTemplate, overlayTemplates, plainPath } from '../../farm/published/overlay-templates.ts';
-import { mapInForce } from '../../farm/published/own-map.ts';
+import { findTemplate, effectiveSource, type OverlayTemplate, overlayTemplates, plainPath } from '../../farm/published/overlay-templates.ts';
+import { effectiveMap } from '../../farm/published/own-map.ts';
 import { templateValues } from '../../farm/published/values.ts';
 import { selectNodes } from '../../farm/select-nodes.ts';
 import { filesOfClient } from '../../overlay/for-unfs3.ts';
@@ -20,28 +20,28 @@ import type { OverlayFile } from '../../tree/graft.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlay } from '../package.ts';
 
-const fileArgument = 'as farm overlay list has it, or as nodes see it';
+const fileArgument = 'name from farm overlay list, or path on the nodes';
 
 export function overlayShow(): Command {
   return new Command('show')
-    .description('print a file of the overlays as it is written, or as a node gets it')
+    .description('print an overlay file, as source or rendered for a node')
     .argument('<file>', fileArgument)
-    .option('--node <node>', 'rendered for this node')
+    .option('--node <node>', 'render the file for this node')
     .action((file: string, { node: name }: { node?: string }, command: Command) => {
       const directory = farmDirectory(command);
       const own = overlayDirectory(directory);
       if (name === undefined) {
-        process.stdout.write(sourceBytes(inForce(findTemplate(overlayTemplates(builtinOverlay, own), file))));
+        process.stdout.write(sourceBytes(effectiveSource(findTemplate(overlayTemplates(builtinOverlay, own), file))));
         return;
       }
-      const { node, seen } = rendering(directory, name);
+      const { node, seen } = nodeRenderer(directory, name);
       const path = plainPath(file.replace(/^\/+/, '').replace(/\.hbs$/, ''));
       const found = seen([builtinOverlay, own]).get(path);
       if (found === undefined) {
         throw new FarmError(
           'overlay.missing',
           `the overlays give ${node.name} no ${path}`,
-          `what it has then is the image's: farm explain ${node.name} /${path}`,
+          `the node uses the image's file, if any: farm explain ${node.name} /${path}`,
         );
       }
       process.stdout.write(fileBytes(found));
@@ -50,35 +50,35 @@ export function overlayShow(): Command {
 
 export function overlayDiff(): Command {
   return new Command('diff')
-    .description("what the farm's overlays change: against the built-in ones, or on a node")
-    .argument('<file>', `${fileArgument}; all for every one`)
-    .option('--node <node>', 'compare what this node gets with what it would get without them')
+    .description("compare the farm's overlays with the built-in ones")
+    .argument('<file>', `${fileArgument}; "all" for every file`)
+    .option('--node <node>', "compare this node's files with and without the farm's overlays")
     .action((file: string, { node: name }: { node?: string }, command: Command) => {
       const directory = farmDirectory(command);
       const own = overlayDirectory(directory);
       const templates = overlayTemplates(builtinOverlay, own);
       const chosen = file === 'all' ? templates.filter((template) => template.own !== undefined) : [findTemplate(templates, file)];
-      process.stdout.write(name === undefined ? chosen.map(sourceDifference).join('') : nodeDifference(directory, name, chosen));
+      process.stdout.write(name === undefined ? chosen.map(sourceDiff).join('') : nodeDiff(directory, name, chosen));
     });
 }
 
-/** Renders overlays for one node; `seen` returns the files that the node gets from the given overlay directories, the last of which wins. */
-function rendering(directory: string, name: string): { node: Node; seen: (directories: readonly string[]) => ReadonlyMap<string, OverlayFile> } {
+/** Renders overlays for one node. `seen` returns its files from the given directories; later ones take precedence. */
+function nodeRenderer(directory: string, name: string): { node: Node; seen: (directories: readonly string[]) => ReadonlyMap<string, OverlayFile> } {
   const farm = withAccounts(loadFarm(directory));
   const [node, ...more] = selectNodes(farm, [name], []);
   if (node === undefined || more.length > 0) throw new FarmError('nodes.one', `${name} is not one node`, 'name a single one');
   const key = readKey(directory);
-  const context = templateValues(farm, key, mapInForce(farm, directory).text, hostKeys(directory, key).of);
+  const context = templateValues(farm, key, effectiveMap(farm, directory).text, hostKeys(directory, key).of);
   return { node, seen: (directories) => filesOfClient(renderOverlay(readOverlaySources(directories), context), tagClient(farm, node)) };
 }
 
-function sourceDifference({ path, own, builtin }: OverlayTemplate): string {
+function sourceDiff({ path, own, builtin }: OverlayTemplate): string {
   if (own === undefined) return '';
-  return difference(path, builtin === undefined ? undefined : sourceBytes(builtin), sourceBytes(own), 'built-in', 'farm');
+  return unifiedDiff(path, builtin === undefined ? undefined : sourceBytes(builtin), sourceBytes(own), 'built-in', 'farm');
 }
 
-function nodeDifference(directory: string, name: string, chosen: readonly OverlayTemplate[]): string {
-  const { seen } = rendering(directory, name);
+function nodeDiff(directory: string, name: string, chosen: readonly OverlayTemplate[]): string {
+  const { seen } = nodeRenderer(directory, name);
   const [before, after] = [seen([builtinOverlay]), seen([builtinOverlay, overlayDirectory(directory)])];
   const origins = new Set(chosen.flatMap(({ own, builtin }) => [own?.origin, builtin?.origin]));
   const paths = new Set([...before, ...after].filter(([, { origin }]) => origins.has(origin)).map(([path]) => path));
@@ -88,13 +88,13 @@ function nodeDifference(directory: string, name: string, chosen: readonly Overla
       const [was, is] = [before.get(path), after.get(path)];
       const modes =
         was !== undefined && is !== undefined && was.mode !== is.mode ? `mode of ${path}: ${was.mode.toString(8)}, now ${is.mode.toString(8)}\n` : '';
-      return `${modes}${difference(path, was === undefined ? undefined : fileBytes(was), is === undefined ? undefined : fileBytes(is), 'without', 'with')}`;
+      return `${modes}${unifiedDiff(path, was === undefined ? undefined : fileBytes(was), is === undefined ? undefined : fileBytes(is), 'without', 'with')}`;
     })
     .join('');
 }
 
 /** Returns a unified diff, or an empty text if nothing differs. */
-export function difference(path: string, before: Buffer | undefined, after: Buffer | undefined, was: string, is: string): string {
+export function unifiedDiff(path: string, before: Buffer | undefined, after: Buffer | undefined, was: string, is: string): string {
   if (before === after || (before !== undefined && after?.equals(before) === true)) return '';
   if ([before, after].some((bytes) => bytes?.includes(0) === true)) return `${path}: binary files differ\n`;
   const name = (bytes: Buffer | undefined): string => (bytes === undefined ? '/dev/null' : path);

@@ -1,34 +1,34 @@
-// farm overlay take: takes what was changed on a node into the farm's overlay, after showing the difference.
+// farm overlay take: shows a node's changes and copies them into the farm's overlay.
 import { rmSync } from 'node:fs';
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { overlayDirectory } from '../../farm/config/directory.ts';
-import type { SeenFile } from '../../farm/explain/seen-file.ts';
-import { type WhoGets, writeOverlayFile } from '../../farm/own-overlay.ts';
+import type { NodeFile } from '../../farm/explain/node-file.ts';
+import { type OverlayTarget, writeOverlayFile } from '../../farm/own-overlay.ts';
 import { changesOf, type Takeable } from '../../farm/take-files.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlay } from '../package.ts';
-import { isConfirmed } from '../question.ts';
+import { promptYesNo } from '../prompt.ts';
 import { printable } from '../text.ts';
-import { difference } from './overlay-content.ts';
+import { unifiedDiff } from './overlay-content.ts';
 import { nodeOption, openFarm, profileOption } from './overlay-edit.ts';
 
-interface TakeOptions extends WhoGets {
+interface TakeOptions extends OverlayTarget {
   readonly yes?: boolean;
 }
 
 export function overlayTake(): Command {
   return new Command('take')
-    .description('take what was changed on a node into the overlays, for all nodes')
-    .argument('<node>', 'the node that has the changes')
-    .argument('<path>', 'a file on it, or a directory for all that was changed in it')
+    .description('copy files changed on a node into the overlays (for all nodes by default)')
+    .argument('<node>', 'node to copy from')
+    .argument('<path>', 'changed file, or directory containing changes')
     .option(...nodeOption)
     .option(...profileOption)
-    .option('--yes', 'do not ask')
-    .action(async (from: string, path: string, { yes = false, ...who }: TakeOptions, command: Command) => {
+    .option('--yes', 'do not prompt for confirmation')
+    .action(async (from: string, path: string, { yes = false, ...target }: TakeOptions, command: Command) => {
       const directory = farmDirectory(command);
-      const { files, others } = changesOf(openFarm(directory).published, builtinOverlay, from, path, who);
-      process.stdout.write(files.map(shownChange).join(''));
+      const { files, others } = changesOf(openFarm(directory).published, builtinOverlay, from, path, target);
+      process.stdout.write(files.map(formatChange).join(''));
       for (const other of others) process.stderr.write(`not taken: ${printable(other)}\n`);
       if (files.length === 0) throw new FarmError('overlay.unchanged', `${from} has no changed file in ${path} that an overlay can have`);
       await confirm(`Take ${files.length === 1 ? 'this file' : `these ${files.length} files`} into the overlays?`, yes);
@@ -45,21 +45,21 @@ export function overlayTake(): Command {
 async function confirm(question: string, yes: boolean): Promise<void> {
   if (yes) return;
   if (!process.stdin.isTTY) throw new FarmError('overlay.unconfirmed', 'nothing was taken', 'say --yes');
-  if (!(await isConfirmed(question, process.stdout))) throw new FarmError('overlay.unconfirmed', 'nothing was taken');
+  if (!(await promptYesNo(question, process.stdout))) throw new FarmError('overlay.unconfirmed', 'nothing was taken');
 }
 
-function shownChange({ path, before, after, owner }: Takeable): string {
+function formatChange({ path, before, after, owner }: Takeable): string {
   const lines = [
     ...(after.kind === 'file' && before?.kind === 'file' && before.mode !== after.mode
       ? [`mode of ${path}: ${before.mode.toString(8)}, now ${after.mode.toString(8)}`]
       : []),
     ...((before?.uid ?? 0) === after.uid && (before?.gid ?? 0) === after.gid ? [] : [`owner of ${path}: now ${owner.owner}:${owner.group}`]),
-    ...difference(path, before && contentOf(before), contentOf(after), 'now', 'on the node').split('\n'),
+    ...unifiedDiff(path, before && contentOf(before), contentOf(after), 'now', 'on the node').split('\n'),
   ];
-  // A file of a node could have characters that move the cursor.
+  // A node's file may contain terminal escape sequences.
   return lines.map((line) => (line === '' ? '' : `${line.split('\t').map(printable).join('\t')}\n`)).join('');
 }
 
-function contentOf({ kind, target, bytes }: SeenFile): Buffer {
+function contentOf({ kind, target, bytes }: NodeFile): Buffer {
   return kind === 'symlink' ? Buffer.from(`-> ${target}\n`, 'latin1') : bytes();
 }

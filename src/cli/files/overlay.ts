@@ -3,8 +3,8 @@ import { loadFarm } from '../../farm/config/config.ts';
 import { overlayDirectory } from '../../farm/config/directory.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import { readKey } from '../../farm/edit/key-file.ts';
-import { type Audience, audience, inForce, type OverlayTemplate, overlayTemplates } from '../../farm/published/overlay-templates.ts';
-import { mapInForce } from '../../farm/published/own-map.ts';
+import { type Audience, audience, effectiveSource, type OverlayTemplate, overlayTemplates } from '../../farm/published/overlay-templates.ts';
+import { effectiveMap } from '../../farm/published/own-map.ts';
 import { templateValues } from '../../farm/published/values.ts';
 import type { OverlaySource } from '../../overlay/render.ts';
 import { farmDirectory } from '../options.ts';
@@ -15,21 +15,21 @@ import { overlayEdit } from './overlay-edit.ts';
 import { overlayTake } from './overlay-take.ts';
 
 export function overlayCommand(): Command {
-  const command = new Command('overlay').description('list, show, edit, take and compare the files that lie over the image on every node');
+  const command = new Command('overlay').description('manage overlays: files layered over the node image');
   for (const part of [overlayList(), overlayShow(), overlayEdit(), overlayTake(), overlayDiff()]) command.addCommand(part);
   return command;
 }
 
 function overlayList(): Command {
   return new Command('list')
-    .description('list all templates: whose file wins, and which nodes it is for')
-    .option('--json', 'for programs')
+    .description('list overlay files with their source and target nodes')
+    .option('--json', 'output as JSON')
     .action((options: { json?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
       const farm = loadFarm(directory);
-      const context = templateValues(farm, readKey(directory), mapInForce(farm, directory).text);
+      const context = templateValues(farm, readKey(directory), effectiveMap(farm, directory).text);
       const rows = overlayTemplates(builtinOverlay, overlayDirectory(directory)).map((template) => {
-        const source = inForce(template);
+        const source = effectiveSource(template);
         return { path: template.path, from: from(template), source: source.origin, kind: source.body.kind, audience: audience(source, farm, context) };
       });
       if (options.json === true) console.log(JSON.stringify(rows, undefined, 2));
@@ -37,20 +37,20 @@ function overlayList(): Command {
         process.stdout.write(
           table([
             ['FILE', 'FROM', 'KIND', 'NODES'],
-            ...rows.map(({ path, from: whose, kind, audience: whom }) => [path, whose, kindWords[kind], nodeWords(whom)]),
+            ...rows.map(({ path, from: whose, kind, audience: whom }) => [path, whose, kindLabels[kind], formatAudience(whom)]),
           ]),
         );
     });
 }
 
-const kindWords: Readonly<Record<OverlaySource['body']['kind'], string>> = { template: 'template', bytes: 'file', file: 'file', symlink: 'link' };
+const kindLabels: Readonly<Record<OverlaySource['body']['kind'], string>> = { template: 'template', bytes: 'file', file: 'file', symlink: 'link' };
 
 function from({ own, builtin }: OverlayTemplate): string {
   if (own === undefined) return 'built-in';
   return builtin === undefined ? 'farm' : 'farm, not built-in';
 }
 
-function nodeWords(whom: Audience): string {
+function formatAudience(whom: Audience): string {
   switch (whom.kind) {
     case 'all':
       return 'all';

@@ -1,4 +1,4 @@
-// farm private: shows how much nodes have written and which files, and removes that.
+// farm private: lists, compares and wipes the files that nodes have written.
 import { Command } from 'commander';
 import type { Ipv4 } from '../../base/addresses.ts';
 import { systemClock } from '../../base/clock.ts';
@@ -20,31 +20,31 @@ import { type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts'
 import { farmDirectory } from '../options.ts';
 import { builtinOverlay } from '../package.ts';
 import { programFiles } from '../program-files.ts';
-import { isConfirmed } from '../question.ts';
-import { refuseRunning } from '../running-nodes.ts';
+import { promptYesNo } from '../prompt.ts';
+import { assertNotRunning } from '../running-nodes.ts';
 import { decodedPath, printable, sizeText, table } from '../text.ts';
 
 export function privateCommand(): Command {
-  const list = withExclude(new Command('list').description('show how much nodes have written, and over which image'))
+  const list = withExclude(new Command('list').description("show the size and base image of each node's private tree"))
     .argument('[nodes...]', `${treesArgument} (default: all)`)
-    .option('--json', 'for programs')
+    .option('--json', 'output as JSON')
     .action((nodes: readonly string[], { json, exclude }: ExcludeOption & { json?: boolean }, command: Command) =>
       showList(farmDirectory(command), nodes, exclude, json === true),
     );
   const diff = new Command('diff')
-    .description("show in what a node's root differs from image and overlays")
-    .argument('<node>', 'the node')
-    .argument('[path]', 'only this and what is below')
-    .option('--json', 'for programs')
+    .description("show how a node's root differs from its image and overlays")
+    .argument('<node>', 'node name')
+    .argument('[path]', 'limit the output to this file or directory')
+    .option('--json', 'output as JSON')
     .action((node: string, path: string | undefined, options: { json?: boolean }, command: Command) =>
       showDifferences(farmDirectory(command), node, path, options.json === true),
     );
-  const wipe = withExclude(new Command('wipe').description('forget all that nodes have written'))
+  const wipe = withExclude(new Command('wipe').description('delete all files that the nodes have written'))
     .argument('<nodes...>', treesArgument)
-    .option('--yes', 'do not ask')
-    .option('--force', 'also of nodes that run: they lose their root and must be restarted')
+    .option('--yes', 'do not prompt for confirmation')
+    .option('--force', 'also wipe running nodes; they lose their root file system and must be rebooted')
     .action((nodes: readonly string[], options: WipeOptions, command: Command) => wipeTrees(farmDirectory(command), nodes, options));
-  return new Command('private').description('what nodes have written').addCommand(list).addCommand(diff).addCommand(wipe);
+  return new Command('private').description('manage private trees: files written by nodes').addCommand(list).addCommand(diff).addCommand(wipe);
 }
 
 interface WipeOptions extends ExcludeOption {
@@ -54,16 +54,16 @@ interface WipeOptions extends ExcludeOption {
 
 const treesArgument = `${nodesArgument}; also removed nodes that left files`;
 
-/** Returns the names that `words` choose: sets of the farm's nodes, and nodes that have left the farm but not their files. */
-function chosenTrees(farm: Farm, there: readonly string[], words: readonly string[], exclude: readonly string[]): readonly string[] {
+/** Resolves node sets, also accepting removed nodes that still have a private tree. */
+function chosenTrees(farm: Farm, existing: readonly string[], args: readonly string[], exclude: readonly string[]): readonly string[] {
   const nodes = new Set(farm.nodes.map(({ name }) => name));
-  const orphans = new Set(there.filter((name) => !nodes.has(name)));
+  const orphans = new Set(existing.filter((name) => !nodes.has(name)));
   const others = (all: readonly string[]): readonly string[] => all.filter((word) => !orphans.has(word));
-  const left = words.filter((word) => orphans.has(word) && !exclude.includes(word));
-  return [...selectNodes(farm, others(words), others(exclude)).map(({ name }) => name), ...new Set(left)];
+  const left = args.filter((word) => orphans.has(word) && !exclude.includes(word));
+  return [...selectNodes(farm, others(args), others(exclude)).map(({ name }) => name), ...new Set(left)];
 }
 
-interface Listed extends Omit<PrivateTree, 'version' | 'changed'> {
+interface TreeRow extends Omit<PrivateTree, 'version' | 'changed'> {
   /** True if farm.yaml has no such node. */
   readonly orphan: boolean;
   readonly image: string | undefined;
@@ -76,23 +76,23 @@ interface Listed extends Omit<PrivateTree, 'version' | 'changed'> {
 function showList(directory: string, wanted: readonly string[], exclude: readonly string[], json: boolean): void {
   const farm = loadFarm(directory);
   const byName = new Map(farm.nodes.map((node) => [node.name, node]));
-  const there = privateTrees(directory);
-  const without = new Set(chosenTrees(farm, there, exclude, []));
-  const names = wanted.length === 0 ? there.filter((name) => !without.has(name)) : chosenTrees(farm, there, wanted, exclude);
+  const existing = privateTrees(directory);
+  const without = new Set(chosenTrees(farm, existing, exclude, []));
+  const names = wanted.length === 0 ? existing.filter((name) => !without.has(name)) : chosenTrees(farm, existing, wanted, exclude);
   const images = new Images(directory, []);
-  const rows = names.map((name): Listed => {
+  const rows = names.map((name): TreeRow => {
     const { version, changed, ...tree } = privateTree(directory, name);
     const node = byName.get(name);
     const imageThere = version !== undefined && images.base(version) !== undefined;
     const when = changed === 0 ? undefined : new Date(changed).toISOString();
-    return { ...tree, orphan: node === undefined, image: version, imageThere, quota: node && given(node.profile.quota), changed: when };
+    return { ...tree, orphan: node === undefined, image: version, imageThere, quota: node && finiteLimits(node.profile.quota), changed: when };
   });
   if (json) console.log(JSON.stringify(rows, undefined, 2));
   else if (rows.length === 0) console.log('No node has written anything yet.');
   else process.stdout.write(table([['NODE', 'BYTES', 'OBJECTS', 'QUOTA', 'IMAGE', 'LAST CHANGE'], ...rows.map(row)]));
 }
 
-function row({ node, bytes, objects, quota, image, imageThere, orphan, changed }: Listed): readonly string[] {
+function row({ node, bytes, objects, quota, image, imageThere, orphan, changed }: TreeRow): readonly string[] {
   const limits = [...(quota?.bytes === undefined ? [] : [sizeText(quota.bytes)]), ...(quota?.objects === undefined ? [] : [`${quota.objects} objects`])];
   return [
     node,
@@ -104,15 +104,14 @@ function row({ node, bytes, objects, quota, image, imageThere, orphan, changed }
   ];
 }
 
-/** Leaves out the parts of a quota that are no limit. */
-function given({ bytes, objects }: Quota): { readonly bytes?: number; readonly objects?: number } {
+function finiteLimits({ bytes, objects }: Quota): { readonly bytes?: number; readonly objects?: number } {
   return { ...(Number.isFinite(bytes) ? { bytes } : {}), ...(Number.isFinite(objects) ? { objects } : {}) };
 }
 
 function showDifferences(directory: string, name: string, path: string | undefined, json: boolean): void {
   const live = new LiveFarm({ directory, builtinOverlay, programFiles: programFiles(), log: silentLog });
   const { farm, overlay, byName } = live.published;
-  refuseUnknown([name], [...privateTrees(directory), ...byName.keys()]);
+  assertKnownNodes([name], [...privateTrees(directory), ...byName.keys()]);
   const { state } = readPrivate(privateDirectory(directory, name));
   const node = byName.get(name);
   const version = state.start?.version;
@@ -121,7 +120,7 @@ function showDifferences(directory: string, name: string, path: string | undefin
     const hint = `restart ${name}: what it wrote is carried over to the current image; or put images/${version} back, or wipe the tree`;
     throw new FarmError('private.version-gone', `the image ${version} that ${name} has booted is gone`, hint);
   }
-  const all = base === undefined ? [] : differences(state, base, node === undefined ? nobody(name) : tagClient(farm, node));
+  const all = base === undefined ? [] : differences(state, base, node === undefined ? orphanTagClient(name) : tagClient(farm, node));
   const top =
     path === undefined
       ? ''
@@ -134,8 +133,8 @@ function showDifferences(directory: string, name: string, path: string | undefin
   else process.stdout.write(found.length === 0 ? `${name} has changed nothing${top === '' ? '' : ` in ${top}`}.\n` : table(found.map(line)));
 }
 
-/** Returns tags for a node that farm.yaml no longer has: only its name can match. */
-function nobody(name: string): TagClient {
+/** Tags for a node no longer in farm.yaml; only its name can match. */
+function orphanTagClient(name: string): TagClient {
   return { address: '0.0.0.0' as Ipv4, host: name, fqdn: name, mac: undefined, groups: [] };
 }
 
@@ -153,22 +152,22 @@ function line({ path, change, kind, from, size, sizeBelow, what = [] }: Differen
   ];
 }
 
-async function wipeTrees(directory: string, words: readonly string[], { yes = false, force = false, exclude }: WipeOptions): Promise<void> {
-  const nodes = chosenTrees(loadFarm(directory), privateTrees(directory), words, exclude);
-  if (nodes.length === 0) throw new FarmError('nodes.none', 'no node is left', 'farm private list shows whose trees there are');
-  await refuseRunning(directory, nodes, force);
+async function wipeTrees(directory: string, args: readonly string[], { yes = false, force = false, exclude }: WipeOptions): Promise<void> {
+  const nodes = chosenTrees(loadFarm(directory), privateTrees(directory), args, exclude);
+  if (nodes.length === 0) throw new FarmError('nodes.none', 'no node is left', 'list the private trees with: farm private list');
+  await assertNotRunning(directory, nodes, force);
   if (!yes) {
     if (!process.stdin.isTTY) throw new FarmError('private.unconfirmed', 'this cannot be undone', 'say --yes');
-    const question = `Forget all that ${foldNames(nodes)} ${nodes.length === 1 ? 'has' : 'have'} written? It cannot be undone.`;
-    if (!(await isConfirmed(question, process.stdout))) throw new FarmError('private.unconfirmed', 'nothing was wiped');
+    const question = `Delete everything that ${foldNames(nodes)} ${nodes.length === 1 ? 'has' : 'have'} written? It cannot be undone.`;
+    if (!(await promptYesNo(question, process.stdout))) throw new FarmError('private.unconfirmed', 'nothing was wiped');
   }
   for (const node of nodes) {
     await wipePrivate(directory, node, systemClock);
-    console.log(`${node} begins anew at its next boot`);
+    console.log(`${node} starts with a clean root at its next boot`);
   }
 }
 
-function refuseUnknown(wanted: readonly string[], known: readonly string[]): void {
+function assertKnownNodes(wanted: readonly string[], known: readonly string[]): void {
   const unknown = wanted.filter((name) => !known.includes(name));
-  if (unknown.length > 0) throw new FarmError('node.missing', `nothing is known of ${unknown.join(', ')}`, 'farm private list shows whose trees there are');
+  if (unknown.length > 0) throw new FarmError('node.missing', `unknown node: ${unknown.join(', ')}`, 'list the private trees with: farm private list');
 }

@@ -18,13 +18,13 @@ interface RenderOptions extends ExcludeOption {
 }
 
 export function renderCommand(): Command {
-  return withExclude(new Command('render').description('write what the overlays give nodes as tagged names, for any ClusterNFS-style server'))
+  return withExclude(new Command('render').description('render the overlays as tagged files for a ClusterNFS-style server'))
     .argument('[nodes...]', nodesArgument)
-    .option('--out <dir>', 'write the files there; without it they are listed')
-    .option('--json', 'list them for programs')
+    .option('--out <dir>', 'write the files to this directory instead of listing them')
+    .option('--json', 'output as JSON')
     .action((sets: string[], { out, json, ...exclude }: RenderOptions, command: Command) => {
       const live = new LiveFarm({ directory: farmDirectory(command), builtinOverlay, programFiles: programFiles(), log: () => {} });
-      live.refuseFaults();
+      live.assertOverlaysValid();
       const { farm, overlay } = live.published;
       const nodes = chosenNodes(exclude, sets.length === 0 ? ['all'] : sets)(farm);
       const files = overlayForUnfs3(
@@ -35,13 +35,13 @@ export function renderCommand(): Command {
         writeRendered(out, files);
         if (json !== true) console.log(`${files.length} files for ${nodes.length} ${nodes.length === 1 ? 'node' : 'nodes'} in ${out}`);
       }
-      if (json === true) console.log(JSON.stringify(files.map(described), undefined, 2));
+      if (json === true) console.log(JSON.stringify(files.map(describeFile), undefined, 2));
       else if (out === undefined)
-        process.stdout.write(table(files.map(described).map(({ path, mode, size, target }) => [mode, String(size), `${path}${target}`])));
+        process.stdout.write(table(files.map(describeFile).map(({ path, mode, size, target }) => [mode, String(size), `${path}${target}`])));
     });
 }
 
-function described({ path, mode, size, body, origin }: OverlayFile) {
+function describeFile({ path, mode, size, body, origin }: OverlayFile) {
   const isLink = body.kind === 'symlink';
   return {
     path: decodedPath(path),

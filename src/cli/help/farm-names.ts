@@ -1,4 +1,4 @@
-// Lists the names in a farm that the Tab key offers: nodes, tags, profiles, networks, images and files of overlays.
+// Completion candidates from a farm: nodes, tags, profiles, networks, images and overlay files.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
@@ -10,7 +10,7 @@ import { builtinOverlay } from '../package.ts';
 /** The kinds of names; `versions` are those of images, as `NAME/VERSION`. */
 export type NameKind = 'nodes' | 'profiles' | 'networks' | 'images' | 'versions' | 'overlay files';
 
-/** Returns at least the names that begin with `word`; nothing if `directory` finds no farm or if its farm.yaml cannot be read. */
+/** Returns a superset of the names starting with `word`; none if the farm is missing or unreadable. */
 export async function farmNames(kind: NameKind, word: string, directory: () => string): Promise<readonly string[]> {
   try {
     return await namesIn(directory(), kind, word);
@@ -20,7 +20,7 @@ export async function farmNames(kind: NameKind, word: string, directory: () => s
   }
 }
 
-/** Loads only the reader of the files that have these names: the shell waits for each press of Tab. */
+/** Imports lazily, because the shell blocks on every Tab. */
 async function namesIn(directory: string, kind: NameKind, word: string): Promise<readonly string[]> {
   if (kind === 'images' || kind === 'versions') {
     const { storedImages } = await import('../../farm/images/stored-images.ts');
@@ -28,12 +28,12 @@ async function namesIn(directory: string, kind: NameKind, word: string): Promise
   }
   if (kind === 'overlay files') {
     const { overlayTemplates, plainPath } = await import('../../farm/published/overlay-templates.ts');
-    // Files are offered as nodes see them: the `$` of a tagged name would have to be quoted, for each shell in its way.
+    // Offer untagged paths: each shell would need the `$` of a tag quoted differently.
     const paths = overlayTemplates(builtinOverlay, overlayDirectory(directory)).map(({ path }) => plainPath(path));
     return [...new Set(paths)].filter((path) => !path.includes('{'));
   }
   if (kind === 'nodes' && /^[^@%]/.test(word)) {
-    // No tag and no profile begins like this, and the lines of nodes are read without YAML and schema.
+    // Fast path: this cannot be a tag or profile, so skip YAML parsing and validation.
     const lines = readNodeLines(readFileSync(join(directory, configFile), 'utf8'));
     if (lines !== undefined) return ['all', ...lines.nodes.keys()];
   }
@@ -42,7 +42,7 @@ async function namesIn(directory: string, kind: NameKind, word: string): Promise
   return kind === 'nodes' ? nodeSets(farm) : farm[kind].map(({ name }) => name);
 }
 
-/** Returns the words that choose nodes: their names, tags and profiles. */
+/** Returns the node selectors: names, tags and profiles. */
 function nodeSets({ nodes, profiles }: Farm): readonly string[] {
   const tags = new Set(nodes.flatMap((node) => node.tags));
   return ['all', ...nodes.map(({ name }) => name), ...[...tags].map((tag) => `@${tag}`), ...profiles.map(({ name }) => `%${name}`)];

@@ -1,6 +1,6 @@
-// Writes a command's man page in roff, man(7), from the words of its --help; the same program gives the same bytes.
+// Generates reproducible man(7) pages from the --help texts.
 import type { Command, Help } from 'commander';
-import { programOf } from '../options.ts';
+import { rootCommand } from '../options.ts';
 
 export interface ManPage {
   /** `farm-node-list.1` */
@@ -8,25 +8,25 @@ export interface ManPage {
   readonly text: string;
 }
 
-/** Returns the page of `command` and the pages of all commands below it. */
+/** Returns the pages of `command` and all its subcommands. */
 export function manPages(command: Command, version: string): readonly ManPage[] {
   return [manPage(command, version), ...command.commands.flatMap((below) => manPages(below, version))];
 }
 
 function manPage(command: Command, version: string): ManPage {
   const help = command.createHelp();
-  const names = lineage(command);
+  const names = commandChain(command);
   const page = names.join('-');
-  const above = command.parent === null ? [] : [lineage(command.parent).join('-')];
-  const below = command.commands.map((each) => lineage(each).join('-'));
+  const above = command.parent === null ? [] : [commandChain(command.parent).join('-')];
+  const below = command.commands.map((each) => commandChain(each).join('-'));
   const related = [...above, ...below];
   const text = [
-    `.TH ${escaped(page.toUpperCase())} 1 "" "farm ${escaped(version)}" "farm"`,
+    `.TH ${escapeRoff(page.toUpperCase())} 1 "" "farm ${escapeRoff(version)}" "farm"`,
     '.SH NAME',
-    `${escaped(page)} \\- ${escaped(command.description())}`,
+    `${escapeRoff(page)} \\- ${escapeRoff(command.description())}`,
     '.SH SYNOPSIS',
-    `.B ${escaped(names.join(' '))}`,
-    escaped(command.usage()),
+    `.B ${escapeRoff(names.join(' '))}`,
+    escapeRoff(command.usage()),
     ...section(
       'ARGUMENTS',
       help.visibleArguments(command).map((argument): Entry => [help.argumentTerm(argument), help.argumentDescription(argument)]),
@@ -39,10 +39,10 @@ function manPage(command: Command, version: string): ManPage {
       'OPTIONS',
       help.visibleOptions(command).map((option): Entry => [help.optionTerm(option), help.optionDescription(option)]),
     ),
-    ...(command.parent === null ? [] : section('GENERAL OPTIONS', inherited(command, help))),
+    ...(command.parent === null ? [] : section('GENERAL OPTIONS', globalOptions(command, help))),
     '.SH EXIT STATUS',
     ...section('', exitStatuses),
-    ...(related.length === 0 ? [] : ['.SH SEE ALSO', ...related.map((name, index) => `.BR ${escaped(name)} (1)${index < related.length - 1 ? ',' : ''}`)]),
+    ...(related.length === 0 ? [] : ['.SH SEE ALSO', ...related.map((name, index) => `.BR ${escapeRoff(name)} (1)${index < related.length - 1 ? ',' : ''}`)]),
   ].join('\n');
   return { file: `${page}.1`, text: `${text}\n` };
 }
@@ -51,16 +51,16 @@ type Entry = readonly [term: string, description: string];
 
 const exitStatuses: readonly Entry[] = [
   ['0', 'done'],
-  ['1', 'the answer is no, or some of several failed'],
-  ['2', 'could not do it; standard error says why, and mostly what to do'],
+  ['1', 'negative result, or partial failure'],
+  ['2', 'error; standard error gives the reason and usually a hint'],
 ];
 
-function lineage(command: Command): readonly string[] {
-  return [...(command.parent === null ? [] : lineage(command.parent)), command.name()];
+function commandChain(command: Command): readonly string[] {
+  return [...(command.parent === null ? [] : commandChain(command.parent)), command.name()];
 }
 
-function inherited(command: Command, help: Help): readonly Entry[] {
-  const root = programOf(command);
+function globalOptions(command: Command, help: Help): readonly Entry[] {
+  const root = rootCommand(command);
   return help
     .visibleOptions(root)
     .flatMap((option): readonly Entry[] =>
@@ -73,12 +73,12 @@ function section(title: string, entries: readonly Entry[]): readonly string[] {
   if (entries.length === 0) return [];
   return [
     ...(title === '' ? [] : [`.SH ${title}`]),
-    ...entries.flatMap(([term, description]) => ['.TP', `.B ${escaped(term)}`, escaped(description) || '\\&']),
+    ...entries.flatMap(([term, description]) => ['.TP', `.B ${escapeRoff(term)}`, escapeRoff(description) || '\\&']),
   ];
 }
 
 /** Escapes text for one line of roff: no request at its beginning, no escape inside, hyphens that can be copied. groff_char(7) */
-export function escaped(text: string): string {
+export function escapeRoff(text: string): string {
   const line = text
     .replace(/\s+/g, ' ')
     .trim()

@@ -1,25 +1,25 @@
-// Keeps the words of all commands in one file, so that --help and the Tab key show them without loading the commands. The build writes that file.
+// Command outlines, generated at build time so that --help and completion need not load the commands.
 import { Argument, Command, Option } from 'commander';
-import { type Fields, fields, list, perhaps, present, text, texts } from '../../base/fields.ts';
+import { type Fields, fields, list, optionalField, omitUndefined, text, texts } from '../../base/fields.ts';
 import { outlinesFile, readProgramFile } from '../package.ts';
 
-/** The words of a command and of all commands below it. */
+/** Syntax of a command and its subcommands. */
 export interface Outline {
   readonly name: string;
   readonly description: string;
-  readonly arguments: readonly Word[];
-  readonly options: readonly Word[];
+  readonly arguments: readonly Parameter[];
+  readonly options: readonly Parameter[];
   readonly commands: readonly Outline[];
 }
 
 /** An argument (`<nodes...>`) or an option (`-x, --exclude <nodes>`), and the values to choose from. */
-interface Word {
+interface Parameter {
   readonly text: string;
   readonly choices?: readonly string[] | undefined;
 }
 
-/** Most commands, options, arguments or choices in one place. */
-const wordsMax = 1000;
+/** Per list of commands, options, arguments or choices. */
+const maxEntries = 1000;
 
 export function outlineOf(command: Command): Outline {
   return {
@@ -42,28 +42,28 @@ export function readOutlines(): readonly Outline[] {
 }
 
 function outlinesIn(from: Fields, name: string): readonly Outline[] {
-  return list(from, name, wordsMax, (value) => {
+  return list(from, name, maxEntries, (value) => {
     const command = fields(value, 'a command');
     return {
       name: text(command, 'name'),
       description: text(command, 'description'),
-      arguments: list(command, 'arguments', wordsMax, readWord),
-      options: list(command, 'options', wordsMax, readWord),
+      arguments: list(command, 'arguments', maxEntries, readParameter),
+      options: list(command, 'options', maxEntries, readParameter),
       commands: outlinesIn(command, 'commands'),
     };
   });
 }
 
-function readWord(value: unknown): Word {
+function readParameter(value: unknown): Parameter {
   const from = fields(value, 'a word');
-  return { text: text(from, 'text'), ...present({ choices: perhaps(from, 'choices', (word, name) => texts(word, name, wordsMax)) }) };
+  return { text: text(from, 'text'), ...omitUndefined({ choices: optionalField(from, 'choices', (word, name) => texts(word, name, maxEntries)) }) };
 }
 
-/** Makes a command that has its words, but does nothing. */
-export function commandOf(outline: Outline): Command {
+/** Builds a command without an action. */
+export function stubCommand(outline: Outline): Command {
   const command = new Command(outline.name).description(outline.description);
   for (const { text, choices } of outline.arguments) command.addArgument(choices === undefined ? new Argument(text) : new Argument(text).choices(choices));
   for (const { text, choices } of outline.options) command.addOption(choices === undefined ? new Option(text) : new Option(text).choices(choices));
-  for (const below of outline.commands) command.addCommand(commandOf(below));
+  for (const subcommand of outline.commands) command.addCommand(stubCommand(subcommand));
   return command;
 }

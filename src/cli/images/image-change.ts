@@ -1,37 +1,37 @@
-// farm image use, rollback, gc, copy, rename and remove: change the images that the farm has.
+// farm image use, rollback, gc, copy, rename and remove.
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { loadFarm } from '../../farm/config/config.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import { collectGarbage, copyVersion, removeImage, removeVersion, renameImage, rollBack, useVersion } from '../../farm/images/change-images.ts';
-import { bootsNext, namedBy, sortOut } from '../../farm/images/image-uses.ts';
+import { bootsNext, profilesUsingImage, planRetention } from '../../farm/images/image-uses.ts';
 import { type StoredImage, type StoredVersion, storedImages } from '../../farm/images/stored-images.ts';
 import { blobStoreName, emptyBlobStore, storedBytes } from '../../image/oci/blob-store.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
-import { knownUses } from './known-uses.ts';
+import { fetchImageUses } from './known-uses.ts';
 
 export function imageUse(): Command {
   return new Command('use')
-    .description('make a version the current one: nodes get it at their next boot')
-    .argument('<version>', 'NAME/VERSION; the beginning of a version is enough')
+    .description('make a version current; nodes use it from their next boot')
+    .argument('<version>', 'NAME/VERSION; the version may be abbreviated')
     .action((reference: string, _options: unknown, command: Command) => {
       const directory = farmDirectory(command);
-      tellSwitch(directory, useVersion(directory, reference));
+      reportSwitch(directory, useVersion(directory, reference));
     });
 }
 
 export function imageRollback(): Command {
   return new Command('rollback')
     .description('make the previous version current again')
-    .argument('<image>', 'its name')
+    .argument('<image>', 'image name')
     .action((name: string, _options: unknown, command: Command) => {
       const directory = farmDirectory(command);
-      tellSwitch(directory, rollBack(directory, name));
+      reportSwitch(directory, rollBack(directory, name));
     });
 }
 
-function tellSwitch(directory: string, { version, before }: { readonly version: StoredVersion; readonly before: string | undefined }): void {
+function reportSwitch(directory: string, { version, before }: { readonly version: StoredVersion; readonly before: string | undefined }): void {
   const { image } = version;
   if (before === undefined) console.log(`image ${image}: ${version.version} is current already`);
   else {
@@ -40,22 +40,22 @@ function tellSwitch(directory: string, { version, before }: { readonly version: 
   }
 }
 
-/** Versions of each image that `gc` keeps although no node needs them: the user may want to go back to them. */
-const keptByDefault = 2;
+/** Versions per image that `gc` keeps for rollback, even if unused. */
+const defaultKeepCount = 2;
 
 export function imageGc(): Command {
   return new Command('gc')
-    .description('remove versions that no node needs, what interrupted builds left, and layers kept of pulled images')
-    .option('--keep <n>', 'number of newest versions of each image that always stay', numberArgument(0, 1000), keptByDefault)
-    .option('--dry-run', 'only say what would be removed')
-    .option('--json', 'for programs')
+    .description('remove unused versions, leftovers of interrupted builds and cached container layers')
+    .option('--keep <n>', 'always keep the newest n versions of each image', numberArgument(0, 1000), defaultKeepCount)
+    .option('--dry-run', 'show what would be removed without removing it')
+    .option('--json', 'output as JSON')
     .action(async ({ keep, dryRun = false, json = false }: { keep: number; dryRun?: boolean; json?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
-      const uses = await knownUses(directory);
+      const uses = await fetchImageUses(directory);
       const outcomes = storedImages(directory).map((image): Outcome => {
         const { name, busy, abandoned } = image;
         if (busy !== undefined) return { image: name, busy, left: 0, versions: [] };
-        const sorted = dryRun ? sortOut(image, uses, keep) : collectGarbage(directory, name, uses, keep);
+        const sorted = dryRun ? planRetention(image, uses, keep) : collectGarbage(directory, name, uses, keep);
         return { image: name, left: abandoned.length, versions: sorted.map(({ version, why }) => ({ version, removed: why.length === 0, why })) };
       });
       const store = join(imagesDirectory(directory), blobStoreName);
@@ -89,9 +89,9 @@ function outcomeText({ image, busy, left, versions }: Outcome, dryRun: boolean):
 
 export function imageCopy(): Command {
   return new Command('copy')
-    .description('make a version of an image the current one of another, new or not; it takes no space')
-    .argument('<version>', 'NAME, which is its current version, or NAME/VERSION')
-    .argument('<image>', 'the name of the other')
+    .description('copy a version to a new or existing image and make it current (uses no extra space)')
+    .argument('<version>', 'NAME/VERSION, or NAME for the current version')
+    .argument('<image>', 'destination image name')
     .action(async (reference: string, name: string, _options: unknown, command: Command) => {
       const { image, version } = await copyVersion(farmDirectory(command), reference, name);
       console.log(`image ${image}: ${version} is current`);
@@ -100,13 +100,13 @@ export function imageCopy(): Command {
 
 export function imageRename(): Command {
   return new Command('rename')
-    .description('give an image another name')
-    .argument('<image>', 'its name; no profile has it')
-    .argument('<name>', 'the new one')
-    .option('--force', 'even if nodes need it: those that run lose their root and must be restarted')
+    .description('rename an image')
+    .argument('<image>', 'current name; must not be used by a profile')
+    .argument('<name>', 'new name')
+    .option('--force', 'remove even if in use; running nodes lose their root file system and must be rebooted')
     .action(async (image: string, name: string, { force = false }: { force?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
-      renameImage(directory, image, name, namedBy(loadFarm(directory), image), await knownUses(directory), force);
+      renameImage(directory, image, name, profilesUsingImage(loadFarm(directory), image), await fetchImageUses(directory), force);
       console.log(`image ${image} is ${name} now`);
     });
 }
@@ -115,15 +115,15 @@ export function imageRemove(): Command {
   return new Command('remove')
     .description('remove an image, or one version of it')
     .argument('<image>', 'NAME or NAME/VERSION')
-    .option('--force', 'even if nodes need it: those that run lose their root and must be restarted')
+    .option('--force', 'remove even if in use; running nodes lose their root file system and must be rebooted')
     .action(async (reference: string, { force = false }: { force?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
-      const uses = await knownUses(directory);
+      const uses = await fetchImageUses(directory);
       if (reference.includes('/')) {
         const { image, version } = removeVersion(directory, reference, uses, force);
         console.log(`image ${image}/${version} is removed`);
       } else {
-        removeImage(directory, reference, namedBy(loadFarm(directory), reference), uses, force);
+        removeImage(directory, reference, profilesUsingImage(loadFarm(directory), reference), uses, force);
         console.log(`image ${reference} is removed`);
       }
     });

@@ -7,20 +7,20 @@ import { findImage, findVersion, manifestOf, type StoredVersion, storedImages } 
 import { type PackageChange, type PathChange, packageChanges, pathChanges } from '../../image/difference.ts';
 import { type ManifestEntry, parseMtree } from '../../image/formats/mtree.ts';
 import type { OnProgress } from '../../image/progress.ts';
-import { type Fault, verifyVersion } from '../../image/verify.ts';
+import { type FileMismatch, verifyVersion } from '../../image/verify.ts';
 import { farmDirectory } from '../options.ts';
 import { openProgress } from '../progress.ts';
 import { decodedPath, printable, table } from '../text.ts';
 
 export function imageVerify(): Command {
   return new Command('verify')
-    .description('compare every file of an image with the checksums taken when it was built')
-    .argument('[image]', 'NAME, which is all its versions, or NAME/VERSION; by default all images')
-    .option('--json', 'for programs')
+    .description('verify image files against their build-time checksums')
+    .argument('[image]', 'NAME/VERSION, or NAME for all its versions (default: all images)')
+    .option('--json', 'output as JSON')
     .action((reference: string | undefined, { json = false }: { json?: boolean }, command: Command) => {
       const versions = versionsOf(farmDirectory(command), reference);
       const progress = json ? undefined : openProgress(process.stderr);
-      const outcomes = versions.map((version) => ({ image: version.image, version: version.version, faults: checked(version, progress?.show) }));
+      const outcomes = versions.map((version) => ({ image: version.image, version: version.version, faults: verifyStoredVersion(version, progress?.show) }));
       progress?.close();
       if (json)
         console.log(
@@ -30,7 +30,7 @@ export function imageVerify(): Command {
             2,
           ),
         );
-      else process.stdout.write(outcomes.map(({ image, version, faults }) => faultText(`${image}/${version}`, faults)).join('') || 'There are no images.\n');
+      else process.stdout.write(outcomes.map(({ image, version, faults }) => formatMismatches(`${image}/${version}`, faults)).join('') || 'There are no images.\n');
       if (outcomes.some(({ faults }) => faults.length > 0)) process.exitCode = 1;
     });
 }
@@ -40,13 +40,13 @@ function versionsOf(directory: string, reference: string | undefined): readonly 
   return reference.includes('/') ? [findVersion(directory, reference)] : findImage(directory, reference).versions;
 }
 
-function checked({ image, version, directory, manifest }: StoredVersion, show?: OnProgress): readonly Fault[] {
-  if (manifest === undefined) return [{ path: 'manifest.json', says: 'is missing or none: nothing else can be compared' }];
+function verifyStoredVersion({ image, version, directory, manifest }: StoredVersion, show?: OnProgress): readonly FileMismatch[] {
+  if (manifest === undefined) return [{ path: 'manifest.json', says: 'is missing or invalid: nothing else can be compared' }];
   const total = Object.values(manifest.contents).reduce((sum, { size }) => sum + size, manifest.root.bytes);
   return verifyVersion(directory, version, manifest, (bytes) => show?.(`${image}/${version}`, undefined, Math.min(1, bytes / Math.max(1, total))));
 }
 
-function faultText(name: string, faults: readonly Fault[]): string {
+function formatMismatches(name: string, faults: readonly FileMismatch[]): string {
   if (faults.length === 0) return `${name}: every file is as it was built\n`;
   const lines = faults.map(({ path, says }) => `  ${printable(decodedPath(path))} ${printable(says)}\n`);
   return `${name}: ${faults.length === 1 ? 'one file differs' : `${faults.length} files differ`}\n${lines.join('')}`;
@@ -54,11 +54,11 @@ function faultText(name: string, faults: readonly Fault[]): string {
 
 export function imageDiff(): Command {
   return new Command('diff')
-    .description('show in what two versions of images differ: packages and files')
-    .argument('<old>', 'NAME, which is its current version, or NAME/VERSION')
-    .argument('<new>', 'the same')
-    .option('--packages', 'packages only')
-    .option('--json', 'for programs')
+    .description('compare the packages and files of two image versions')
+    .argument('<old>', 'NAME/VERSION, or NAME for the current version')
+    .argument('<new>', 'version to compare with, in the same form')
+    .option('--packages', 'compare packages only')
+    .option('--json', 'output as JSON')
     .action((a: string, b: string, options: { packages?: boolean; json?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
       const [before, after] = [findVersion(directory, a), findVersion(directory, b)];

@@ -1,4 +1,4 @@
-// farm image import: makes an image of a root directory, a tar or a container image.
+// farm image import: creates an image from a root directory, tar archive or container image.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
@@ -6,7 +6,7 @@ import { FarmError } from '../../base/errors.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
 import { findVersion, manifestOf, newImageName, type StoredVersion, storedImages } from '../../farm/images/stored-images.ts';
 import { importImage } from '../../image/making/import.ts';
-import { sourceOf } from '../../image/oci/import-source.ts';
+import { resolveImportSource } from '../../image/oci/import-source.ts';
 import { parsePlatform } from '../../image/oci/select.ts';
 import { readImageKey } from '../../image/sign.ts';
 import { imageKeyFile } from '../../server/node-files.ts';
@@ -27,17 +27,17 @@ interface ImportOptions {
 
 export function imageImport(): Command {
   return new Command('import')
-    .description('make an image of a root directory, a tar of one or a container image, and make it current')
-    .argument('<image>', 'its name; if there is such an image, it gets one version more')
-    .argument('<source>', 'a directory; a tar, plain or packed; an OCI layout or archive; a docker save; or REGISTRY/NAME:TAG')
-    .option('--kernel <release>', 'the kernel in its /boot to take (default: the newest)')
-    .addOption(new Option('--kernel-from <version>', 'the image whose kernel, modules and initramfs it gets, NAME or NAME/VERSION').conflicts('kernel'))
-    .option('--platform <os/architecture>', 'of a container image for several', 'linux/amd64')
-    .option('--tag <name>', 'which of the images in a layout or archive')
-    .option('--insecure', 'speak HTTP without TLS to the registry, as http:// before its name does', false)
-    .option('--max-size <GB>', 'refuse an archive or container image that unpacks to more', '64')
-    .option('--loaders <version>', 'the image whose boot loaders it gets, NAME or NAME/VERSION; by default that of --kernel-from, or the first that has them')
-    .option('--busybox <file>', 'for its initramfs, one that needs no library', '/bin/busybox')
+    .description('import a root directory, tar archive or container image and make it current')
+    .argument('<image>', 'image name; an existing image gets a new version')
+    .argument('<source>', 'directory, tar archive (optionally compressed), OCI layout or archive, docker save archive, or REGISTRY/NAME:TAG')
+    .option('--kernel <release>', "kernel to use from the source's /boot (default: the newest)")
+    .addOption(new Option('--kernel-from <version>', 'use the kernel, modules and initramfs of this image (NAME or NAME/VERSION)').conflicts('kernel'))
+    .option('--platform <os/architecture>', 'platform to select from a multi-platform container image', 'linux/amd64')
+    .option('--tag <name>', 'image to select from a layout or archive')
+    .option('--insecure', 'use plain HTTP for the registry (same as an http:// prefix)', false)
+    .option('--max-size <GB>', 'maximum unpacked size of an archive or container image', '64')
+    .option('--loaders <version>', 'use the boot loaders of this image, NAME or NAME/VERSION (default: the --kernel-from image, or the first that has loaders)')
+    .option('--busybox <file>', 'statically linked busybox for the initramfs', '/bin/busybox')
     .action(async (name: string, source: string, options: ImportOptions, command: Command) =>
       importWithProgress(farmDirectory(command), name, source, options),
     );
@@ -45,19 +45,19 @@ export function imageImport(): Command {
 
 async function importWithProgress(farm: string, name: string, source: string, options: ImportOptions): Promise<void> {
   const { kernel, kernelFrom, loaders, busybox, insecure, tag } = options;
-  const donor = kernelFrom === undefined ? undefined : findVersion(farm, kernelFrom);
-  const from = loaders === undefined ? firstWithLoaders(farm, donor) : findVersion(farm, loaders);
-  if (donor === undefined && !existsSync(busybox))
+  const kernelSource = kernelFrom === undefined ? undefined : findVersion(farm, kernelFrom);
+  const from = loaders === undefined ? firstWithLoaders(farm, kernelSource) : findVersion(farm, loaders);
+  if (kernelSource === undefined && !existsSync(busybox))
     throw new FarmError('image.busybox', `there is no ${busybox}`, 'apt-get install busybox-static, or name another with --busybox');
-  const about = { platform: parsePlatform(options.platform), tag, maxBytes: gigabytes(options.maxSize) };
-  const interrupts = openInterrupts(new FarmError('image.interrupted', 'interrupted; nothing has changed'), { secondEnds: true });
+  const about = { platform: parsePlatform(options.platform), tag, maxBytes: parseGigabytes(options.maxSize) };
+  const interrupts = openInterrupts(new FarmError('image.interrupted', 'interrupted; nothing has changed'), { exitOnSecondSignal: true });
   const progress = openProgress(process.stdout);
   try {
     const image = await importImage({
       imageDirectory: join(imagesDirectory(farm), newImageName(name)),
       name,
-      source: await sourceOf(source, insecure, about, interrupts.signal),
-      kernel: donor === undefined ? kernel : { directory: donor.directory, manifest: manifestOf(donor) },
+      source: await resolveImportSource(source, insecure, about, interrupts.signal),
+      kernel: kernelSource === undefined ? kernel : { directory: kernelSource.directory, manifest: manifestOf(kernelSource) },
       busybox,
       loaders: { directory: from.directory, manifest: manifestOf(from) },
       signingKey: readImageKey(join(farm, imageKeyFile)),
@@ -70,7 +70,7 @@ async function importWithProgress(farm: string, name: string, source: string, op
       progress.done(
         image.hasApt
           ? `to add it: farm image exec ${name} -- sh -c 'apt-get update && apt-get install -y ${packages}'`
-          : `to add it, install what Debian has in: ${packages}`,
+          : `to add it, install the equivalent of these Debian packages: ${packages}`,
       );
     }
     for (const { says, remedy } of image.unkept) {
@@ -85,16 +85,16 @@ async function importWithProgress(farm: string, name: string, source: string, op
 }
 
 /** Reads gigabytes and returns bytes. Throws `FarmError` `image.size`. */
-function gigabytes(text: string): number {
+function parseGigabytes(text: string): number {
   const value = /^\d{1,6}(\.\d{1,3})?$/.test(text) ? Number(text) : 0;
   if (value > 0) return value * 1e9;
-  throw new FarmError('image.size', `${JSON.stringify(text)} is no size`, 'write gigabytes, e.g. --max-size 100');
+  throw new FarmError('image.size', `${JSON.stringify(text)} is not a valid size`, 'write gigabytes, e.g. --max-size 100');
 }
 
-function firstWithLoaders(farm: string, donor: StoredVersion | undefined): StoredVersion {
-  if (donor !== undefined && existsSync(join(donor.directory, 'loaders'))) return donor;
+function firstWithLoaders(farm: string, kernelSource: StoredVersion | undefined): StoredVersion {
+  if (kernelSource !== undefined && existsSync(join(kernelSource.directory, 'loaders'))) return kernelSource;
   const current = storedImages(farm).flatMap(({ versions, current }) => versions.filter(({ version }) => version === current));
   const found = current.find(({ directory, manifest }) => manifest !== undefined && existsSync(join(directory, 'loaders')));
   if (found !== undefined) return found;
-  throw new FarmError('image.loader', 'there is no image yet whose boot loaders it could get', 'build one first: farm image build');
+  throw new FarmError('image.loader', 'there is no image yet to copy boot loaders from', 'build one first: farm image build');
 }

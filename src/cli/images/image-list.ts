@@ -7,25 +7,25 @@ import { bootsNext, type ImageUses, usesOf, type VersionUses } from '../../farm/
 import { findImage, type StoredImage, type StoredVersion, storedImages } from '../../farm/images/stored-images.ts';
 import { farmDirectory } from '../options.ts';
 import { sizeText, table } from '../text.ts';
-import { knownUses } from './known-uses.ts';
+import { fetchImageUses } from './known-uses.ts';
 
 export function imageList(): Command {
   return new Command('list')
-    .description('show images with their versions, and which nodes need them')
+    .description('list images, their versions and the nodes that use them')
     .argument('[images...]', 'all')
-    .option('--json', 'for programs')
+    .option('--json', 'output as JSON')
     .action(async (names: readonly string[], options: { json?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
       const farm = loadFarm(directory);
       const images = names.length === 0 ? storedImages(directory) : names.map((name) => findImage(directory, name));
-      const uses = await knownUses(directory);
-      const rows = images.flatMap((image) => image.versions.map((version) => listed(image, version, farm, uses)));
+      const uses = await fetchImageUses(directory);
+      const rows = images.flatMap((image) => image.versions.map((version) => describeVersion(image, version, farm, uses)));
       if (options.json === true) console.log(JSON.stringify(rows, undefined, 2));
       else process.stdout.write(listText(images, rows, farm, names.length === 0));
     });
 }
 
-interface Listed extends VersionUses {
+interface VersionRow extends VersionUses {
   readonly image: string;
   readonly version: string;
   readonly state: 'current' | 'previous' | 'old';
@@ -39,7 +39,7 @@ interface Listed extends VersionUses {
   readonly boots: readonly string[];
 }
 
-function listed({ name, current, previous }: StoredImage, { version, manifest, built }: StoredVersion, farm: Farm, uses: ImageUses): Listed {
+function describeVersion({ name, current, previous }: StoredImage, { version, manifest, built }: StoredVersion, farm: Farm, uses: ImageUses): VersionRow {
   return {
     image: name,
     version,
@@ -53,7 +53,7 @@ function listed({ name, current, previous }: StoredImage, { version, manifest, b
   };
 }
 
-function listText(images: readonly StoredImage[], rows: readonly Listed[], farm: Farm, all: boolean): string {
+function listText(images: readonly StoredImage[], rows: readonly VersionRow[], farm: Farm, all: boolean): string {
   const lines = rows.length === 0 ? 'No image yet. Build one with: farm image build\n' : table([heading, ...rows.map(row)]);
   const wanted = new Set(farm.nodes.map(({ profile }) => profile.image));
   const notes = [
@@ -71,7 +71,7 @@ function listText(images: readonly StoredImage[], rows: readonly Listed[], farm:
 
 const heading = ['IMAGE', 'VERSION', 'STATE', 'SIZE', 'KERNEL', 'BUILT', 'RUN IT', 'BOOT IT NEXT', 'WROTE OVER IT'] as const;
 
-function row({ image, version, state, damaged, bytes, kernel, built, running, boots, written }: Listed): readonly string[] {
+function row({ image, version, state, damaged, bytes, kernel, built, running, boots, written }: VersionRow): readonly string[] {
   return [
     image,
     version,

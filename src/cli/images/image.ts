@@ -1,4 +1,4 @@
-// farm image: the command that all commands about node images belong to.
+// farm image: parent of the image commands, and `build`.
 import { Command } from 'commander';
 import { buildWithProgress } from '../build-image.ts';
 import { farmDirectory } from '../options.ts';
@@ -12,15 +12,15 @@ import { imageRecipe } from './image-recipe.ts';
 export function imageCommand(): Command {
   const build = new Command('build')
     .description('build an image and make it current; nodes get it at their next boot')
-    .argument('[recipe]', "the name of one of farm's recipes or of your own, or a path", 'debian-13')
-    .option('--kernel <package>', "another kernel package than the recipe's")
-    .option('--sign', "sign it with the farm's image key, made if there is none; with a key every later build is signed")
+    .argument('[recipe]', 'name of a built-in or custom recipe, or its path', 'debian-13')
+    .option('--kernel <package>', "override the recipe's kernel package")
+    .option('--sign', "sign with the farm's image key, creating it if needed; all later builds are signed too")
     .action(async (recipe: string, { sign = false, kernel }: { sign?: boolean; kernel?: string }, command: Command) => {
       await buildWithProgress(farmDirectory(command), recipe, sign, kernel);
       console.log('next: farm doctor; nodes whose profile names this image get it at their next start');
     });
-  const command = new Command('image').description('the root file systems that nodes boot').addCommand(build);
-  const parts = [
+  const command = new Command('image').description('manage node images (root file systems)').addCommand(build);
+  const subcommands = [
     imageRecipe(),
     imageImport(),
     imageList(),
@@ -35,6 +35,6 @@ export function imageCommand(): Command {
     imageShell(),
     imageExec(),
   ];
-  for (const part of parts) command.addCommand(part);
+  for (const part of subcommands) command.addCommand(part);
   return command;
 }

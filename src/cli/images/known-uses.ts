@@ -3,8 +3,8 @@ import { type ImageUses, imageUses } from '../../farm/images/image-uses.ts';
 import { recordedVersions } from '../../farm/roots/private-directories.ts';
 import { fetchStatus } from '../farm-status.ts';
 
-/** Reads the private trees, and asks the running server or reads what the last one saw. */
-export async function knownUses(directory: string): Promise<ImageUses> {
+/** Combines the versions recorded in private trees with the current or last known node status. */
+export async function fetchImageUses(directory: string): Promise<ImageUses> {
   const { nodes } = await fetchStatus(directory);
   return imageUses(recordedVersions(directory), nodes);
 }

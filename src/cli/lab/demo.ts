@@ -1,4 +1,4 @@
-// farm demo: boots two diskless virtual machines from this program alone, until they are a cluster.
+// farm demo: boots diskless virtual machines and waits until they form a cluster.
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -18,29 +18,29 @@ import { fetchStatus } from '../farm-status.ts';
 import { openInterrupts } from '../interrupts.ts';
 import { numberArgument } from '../options.ts';
 import { table } from '../text.ts';
-import { accelOption, bringUp, howToLook, type LabChoice } from './bring-up.ts';
+import { accelOption, bringUpLab, labUsageHints, type LabUpOptions } from './bring-up.ts';
 
 interface DemoOptions {
   readonly directory: string;
   readonly machines: number;
-  readonly accel: LabChoice['accel'];
+  readonly accel: LabUpOptions['accel'];
   readonly keep?: boolean;
   readonly rebuild?: boolean;
 }
 
 const image = 'debian-13';
-const pollInterval = 200;
+const pollIntervalMs = 200;
 
-/** A machine that has not moved for this long is stuck, in milliseconds; a boot takes less than a minute on two cores without acceleration. */
-const stuckAfter = 300_000;
+/** Maximum time without progress. An unaccelerated boot on two cores takes under a minute. */
+const stallTimeoutMs = 300_000;
 
 export function demoCommand(): Command {
   return new Command('demo')
-    .description('boot a virtual farm of diskless machines from nothing but this program, and show it')
-    .option('--directory <dir>', 'where the demo farm is kept', join('.farm', 'demo'))
-    .option('--machines <n>', 'how many machines', numberArgument(1, 64), 2)
-    .option('--keep', 'leave it running, and say how to look inside')
-    .option('--rebuild', 'build the node image anew although there is one')
+    .description('build and boot a demo cluster of diskless virtual machines')
+    .option('--directory <dir>', 'directory for the demo farm', join('.farm', 'demo'))
+    .option('--machines <n>', 'number of machines', numberArgument(1, 64), 2)
+    .option('--keep', 'leave the demo running and show how to inspect it')
+    .option('--rebuild', 'rebuild the node image even if it exists')
     .addOption(accelOption())
     .action(demo);
 }
@@ -49,7 +49,7 @@ async function demo(options: DemoOptions): Promise<void> {
   const directory = resolve(options.directory); // the server is started in another working directory
   const started = Date.now();
   if (findLab(labDirectory(directory)) !== undefined) {
-    throw new FarmError('lab.running', 'the demo is running already', `end it with: farm -C ${directory} lab down`);
+    throw new FarmError('lab.running', 'the demo is running already', `stop it with: farm -C ${directory} lab down`);
   }
   prepareFarm(directory);
   if (options.rebuild === true || !existsSync(join(imagesDirectory(directory), image, 'current'))) {
@@ -58,14 +58,14 @@ async function demo(options: DemoOptions): Promise<void> {
   }
   const { signal } = openInterrupts(new FarmError('demo.interrupted', 'interrupted', 'everything was taken down'));
   console.log(`Switching on ${options.machines} machines without disks. Only farm answers in their network.`);
-  const lab = await bringUp(directory, options.machines, { memoryMiB: 512, accel: options.accel, keep: options.keep ?? false, signal });
+  const lab = await bringUpLab(directory, options.machines, { memoryMiB: 512, accel: options.accel, keep: options.keep ?? false, signal });
   try {
     const status = await watch(directory, lab, signal);
     console.log(`\n${clusterText(status)}`);
     console.log(`openmosix.map, the same on all nodes:\n\n${farmMap(loadFarm(directory))}`);
     console.log(`From nothing to a cluster in ${Math.round((Date.now() - started) / 1000)} s.`);
     if (options.keep === true) {
-      console.log(`It goes on running. Look inside:\n${howToLook(directory, lab)}`);
+      console.log(`The demo is still running. Inspect it with:\n${labUsageHints(directory, lab)}`);
       return;
     }
   } catch (error) {
@@ -76,7 +76,7 @@ async function demo(options: DemoOptions): Promise<void> {
   console.log('Everything is taken down. Keep it running with --keep.');
 }
 
-/** Makes the demo's farm at the first call. Later calls keep its image and remove what its nodes wrote. */
+/** Creates the demo farm. On later runs, keeps its image and clears node state. */
 function prepareFarm(directory: string): void {
   const path = join(directory, configFile);
   if (existsSync(path)) {
@@ -91,28 +91,28 @@ function prepareFarm(directory: string): void {
 /** Shows every machine's stage until all machines are up and see each other. */
 async function watch(directory: string, lab: Lab, signal: AbortSignal): Promise<FarmStatus> {
   const { machines } = await lab.status();
-  const switchedOn = new Map(machines.map(({ name, since }) => [name, since]));
+  const poweredOnAt = new Map(machines.map(({ name, since }) => [name, since]));
   const view = openStages(process.stdout, systemClock);
-  let moved = Date.now();
+  let lastProgressAt = Date.now();
   let before = '';
   try {
     for (;;) {
       signal.throwIfAborted();
       const status = await fetchStatus(directory);
-      const nodes = status.nodes.filter(({ name }) => switchedOn.has(name));
-      view.update(nodes.map((node) => machineStage(node, switchedOn.get(node.name) ?? 0, nodes.length)));
+      const nodes = status.nodes.filter(({ name }) => poweredOnAt.has(name));
+      view.update(nodes.map((node) => machineStage(node, poweredOnAt.get(node.name) ?? 0, nodes.length)));
       const failed = nodes.find(({ stage }) => stage === 'failed');
       if (failed !== undefined)
         throw new FarmError('demo.failed', `${failed.name} cannot boot: ${failed.detail}`, `its console: ${lab.consoleLog(failed.name)}`);
       if (nodes.every((node) => isComplete(node, nodes.length))) return { ...status, nodes };
       const now = JSON.stringify(nodes.map(({ stage, detail }) => [stage, detail]));
-      if (now !== before) moved = Date.now();
+      if (now !== before) lastProgressAt = Date.now();
       before = now;
       const late = nodes.find(({ stage }) => stage !== 'up');
-      if (Date.now() - moved > stuckAfter && late !== undefined) {
-        throw new FarmError('demo.stuck', `${late.name} has stayed at ${late.stage} for ${stuckAfter / 1000} s`, `its console: ${lab.consoleLog(late.name)}`);
+      if (Date.now() - lastProgressAt > stallTimeoutMs && late !== undefined) {
+        throw new FarmError('demo.stuck', `${late.name} has stayed at ${late.stage} for ${stallTimeoutMs / 1000} s`, `its console: ${lab.consoleLog(late.name)}`);
       }
-      await delay(pollInterval, undefined, { signal }).catch(() => undefined); // the next round says why
+      await delay(pollIntervalMs, undefined, { signal }).catch(() => undefined); // the next iteration throws the abort reason
     }
   } finally {
     view.close();
@@ -152,7 +152,7 @@ function machineStage(node: NodeStatus, since: number, nodes: number): MachineSt
   };
 }
 
-/** Writes what the nodes have reported about themselves. */
+/** Formats the nodes' reports as a table. */
 function clusterText(status: FarmStatus): string {
   const rows = status.nodes.map(({ name, agent, id, address, stage, reached, bootedAt }) => {
     const seconds = reached?.up === undefined || bootedAt === undefined ? '' : `${Math.round((reached.up - bootedAt) / 1000)} s after its first DHCP message`;

@@ -6,39 +6,39 @@ import { FarmError } from '../../base/errors.ts';
 import { labDirectory } from '../../farm/config/directory.ts';
 import { attachConsole } from '../../lab/console.ts';
 import { findLab, type Lab } from '../../lab/lab.ts';
-import { type Card, type Firmware, firmwares, type Rom } from '../../lab/lab-plan.ts';
+import { type NicModel, type Firmware, firmwares, type Rom } from '../../lab/lab-plan.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 import { commandName } from '../package.ts';
 import { table } from '../text.ts';
-import { accelOption, bringUp, howToLook, howToSee, type LabChoice, serveCommand } from './bring-up.ts';
+import { accelOption, bringUpLab, labUsageHints, vncHints, type LabUpOptions, serveCommand } from './bring-up.ts';
 import { resumeLab, saveLab } from './save.ts';
 
 export function labCommand(): Command {
   const directory = (command: Command): string => farmDirectory(command);
   return new Command('lab')
     .enablePositionalOptions()
-    .description('a virtual farm: diskless QEMU machines that boot from this farm')
+    .description('run the farm on diskless QEMU virtual machines')
     .addCommand(
       new Command('up')
-        .description("start the farm's nodes as virtual machines, with farm serve, in a network namespace of their own")
-        .argument('[machines]', 'how many; missing nodes are added to the farm (default: all nodes, or 2)', numberArgument(1, 64))
-        .option('--memory <MiB>', 'memory of each machine', numberArgument(64, 65_536), 512)
+        .description('start farm serve and the nodes as virtual machines in a separate network namespace')
+        .argument('[machines]', 'number of machines; missing nodes are added to the farm (default: all nodes, or 2)', numberArgument(1, 64))
+        .option('--memory <MiB>', 'memory per machine', numberArgument(64, 65_536), 512)
         .addOption(new Option('--nic, --card <model>', 'NIC model of each machine').choices(['e1000', 'virtio-net-pci']))
         .addOption(accelOption())
-        .addOption(new Option('--firmware <kind>', 'what each machine is switched on into').choices(firmwares).default('bios'))
-        .option('--rom <file>', "another boot ROM on the card than QEMU's own, or none", romArgument)
-        .option('--screen', 'give each machine a screen, a keyboard and a mouse, for a VNC viewer')
+        .addOption(new Option('--firmware <kind>', 'firmware to boot').choices(firmwares).default('bios'))
+        .option('--rom <file>', "NIC boot ROM to use instead of QEMU's, or none", romArgument)
+        .option('--screen', 'give each machine a VNC display, keyboard and mouse')
         .action(async (machines: number | undefined, options: UpOptions, command: Command) => {
           const farm = directory(command);
           const { memory, ...choice } = options;
-          const lab = await bringUp(farm, machines, { memoryMiB: memory, ...choice, keep: true });
+          const lab = await bringUpLab(farm, machines, { memoryMiB: memory, ...choice, keep: true });
           console.log(`${lab.machines.length} machines are switched on: ${lab.machines.join(' ')}`);
-          console.log(howToLook(farm, lab));
-          if (choice.screen === true) console.log(howToSee(lab));
+          console.log(labUsageHints(farm, lab));
+          if (choice.screen === true) console.log(vncHints(lab));
         }),
     )
     .addCommand(
-      new Command('status').description('which machines run').action(async (_options: unknown, command: Command) => {
+      new Command('status').description('show the state of the machines').action(async (_options: unknown, command: Command) => {
         const { machines, serve } = await runningLab(directory(command)).status();
         process.stdout.write(table([['MACHINE', 'STATE', 'CONSOLE LOG'], ...machines.map(({ name, state, log }) => [name, state, log])]));
         console.log(`farm serve: ${serve.state}, log ${serve.log}`);
@@ -46,18 +46,18 @@ export function labCommand(): Command {
     )
     .addCommand(
       new Command('console')
-        .description("a machine's console; leave it with Ctrl-]")
+        .description("attach to a machine's console (detach with Ctrl-])")
         .argument('<node>')
         .action(async (node: string, _options: unknown, command: Command) => {
           const how = await attachConsole(runningLab(directory(command)), node, process.stdin, process.stdout);
           process.stdin.destroy();
-          console.log(how === 'ended' ? `\r\n${node} has ended` : '');
+          console.log(how === 'ended' ? `\r\n${node} has stopped` : '');
         }),
     )
     .addCommand(
       new Command('power')
-        .description('switch a machine on or off, reset it, or shut it down')
-        .argument('<node>', "the machine's name")
+        .description('power a machine on or off, reset it or shut it down')
+        .argument('<node>', 'machine name')
         .argument('<action>', 'on, off, reset or shutdown')
         .action(async (node: string, action: string, _options: unknown, command: Command) => {
           if (action !== 'on' && action !== 'off' && action !== 'reset' && action !== 'shutdown') {
@@ -68,11 +68,11 @@ export function labCommand(): Command {
     )
     .addCommand(
       new Command('shell')
-        .description("a shell, or a command, in the lab's network")
+        .description("run a shell or command in the lab's network")
         .argument('[command...]')
         .passThroughOptions()
-        .action(async (words: string[], _options: unknown, command: Command) => {
-          const [program = process.env['SHELL'] ?? '/bin/sh', ...args] = words;
+        .action(async (argv: string[], _options: unknown, command: Command) => {
+          const [program = process.env['SHELL'] ?? '/bin/sh', ...args] = argv;
           const child = runningLab(directory(command)).spawn(program, args);
           process.exitCode = await new Promise<number>((resolve, reject) => {
             child.on('error', reject);
@@ -82,9 +82,9 @@ export function labCommand(): Command {
     )
     .addCommand(
       new Command('save')
-        .description('save the running lab with its farm, to resume it any number of times')
-        .argument('<directory>', 'a new one, in the file system of the farm')
-        .option('--down', 'take the lab down then')
+        .description('save a reusable snapshot of the running lab and its farm')
+        .argument('<directory>', 'new directory on the same file system as the farm')
+        .option('--down', 'stop the lab after saving')
         .action(async (to: string, options: { readonly down?: boolean }, command: Command) => {
           const lab = runningLab(directory(command));
           await saveLab(lab, directory(command), to);
@@ -94,17 +94,17 @@ export function labCommand(): Command {
     )
     .addCommand(
       new Command('resume')
-        .description('start a saved lab where it was, on a copy of its farm')
-        .argument('<saved>', 'the directory that farm lab save has made')
-        .argument('<directory>', 'a new one for the copy')
+        .description('resume a saved lab on a copy of its farm')
+        .argument('<saved>', 'directory created by farm lab save')
+        .argument('<directory>', 'new directory for the copy')
         .action(async (saved: string, to: string) => {
           const lab = await resumeLab(saved, to, { serve: serveCommand, keep: true });
-          console.log(`${lab.machines.length} machines go on: ${lab.machines.join(' ')}`);
-          console.log(howToLook(resolve(to), lab));
+          console.log(`${lab.machines.length} machines resumed: ${lab.machines.join(' ')}`);
+          console.log(labUsageHints(resolve(to), lab));
         }),
     )
     .addCommand(
-      new Command('down').description('switch everything off and remove it').action(async (_options: unknown, command: Command) => {
+      new Command('down').description('stop all machines and remove the lab').action(async (_options: unknown, command: Command) => {
         await runningLab(directory(command)).down();
         console.log('the lab is down');
       }),
@@ -113,8 +113,8 @@ export function labCommand(): Command {
 
 interface UpOptions {
   readonly memory: number;
-  readonly accel: LabChoice['accel'];
-  readonly card?: Card;
+  readonly accel: LabUpOptions['accel'];
+  readonly card?: NicModel;
   readonly firmware: Firmware;
   readonly rom?: Rom;
   readonly screen?: boolean;

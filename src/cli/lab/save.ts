@@ -1,7 +1,7 @@
-// Saves a farm with its running lab in a new directory, and starts such a lab again: for `farm lab save` and `farm lab resume`.
+// farm lab save and resume: snapshots of a running lab and its farm.
 import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
+import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
 import { imagesDirectory, labDirectory } from '../../farm/config/directory.ts';
 import { copyFarm, linkImages } from '../../farm/copy-farm.ts';
 import { type Lab, type LabOptions, startLab } from '../../lab/lab.ts';
@@ -16,13 +16,13 @@ function savedFarm(saved: string): string {
 
 const isSavedLab = (directory: string): boolean => existsSync(savedFile(directory));
 
-/** Saves `farm` and its running lab, which goes on then, in the new directory `to`. Throws `FarmError` (`lab.*`) and removes what was made. */
+/** Saves the farm and lab to the new directory `to`; the lab keeps running. On failure, cleans up and throws `FarmError` (`lab.*`). */
 export async function saveLab(lab: Pick<Lab, 'save'>, farm: string, to: string): Promise<void> {
   const within = relative(farm, resolve(to));
   if (!within.startsWith('../') && within.includes('/')) {
     throw new FarmError('lab.directory', `${resolve(to)} is in a directory of the farm`, `name one in ${farm} itself, or elsewhere`);
   }
-  await intoNew(resolve(to), farm, async (saved) => {
+  await populateNewDirectory(resolve(to), farm, async (saved) => {
     await linkImages(farm, savedFarm(saved));
     await lab.save(saved, () => copyFarm(farm, savedFarm(saved), isSavedLab));
   });
@@ -37,7 +37,7 @@ interface ResumeOptions extends Pick<LabOptions, 'keep' | 'supervisor'> {
 export async function resumeLab(saved: string, to: string, { serve, ...options }: ResumeOptions): Promise<Lab> {
   const { network, machines } = readSaved(saved);
   const farm = resolve(to);
-  await intoNew(farm, savedFarm(saved), async () => {
+  await populateNewDirectory(farm, savedFarm(saved), async () => {
     await linkImages(savedFarm(saved), farm);
     await copyFarm(savedFarm(saved), farm, isSavedLab);
   });
@@ -50,19 +50,19 @@ export async function resumeLab(saved: string, to: string, { serve, ...options }
   }
 }
 
-/** Makes the directory, which gets the images of `farm`, and fills it by `fill`. Removes it if that fails. */
-async function intoNew(directory: string, farm: string, fill: (directory: string) => Promise<void>): Promise<void> {
+/** Creates a directory on the same file system as the farm's images and calls `fill`. Removes it on failure. */
+async function populateNewDirectory(directory: string, farm: string, fill: (directory: string) => Promise<void>): Promise<void> {
   try {
     mkdirSync(directory, { mode: 0o700 }); // the nodes' memory has secrets
   } catch (error) {
-    const why = systemCode(error) === 'EEXIST' ? `${directory} exists already` : `${directory} cannot be made: ${sentence(error)}`;
+    const why = systemCode(error) === 'EEXIST' ? `${directory} exists already` : `${directory} cannot be created: ${errorMessage(error)}`;
     throw new FarmError('lab.directory', why, 'name a new directory', error);
   }
   try {
     const images = imagesDirectory(farm);
     if (existsSync(images) && statSync(images).dev !== statSync(directory).dev) {
       const why = `${directory} is in another file system than ${images}, whose files it would share`;
-      throw new FarmError('lab.directory', why, `name a directory beside ${farm}`);
+      throw new FarmError('lab.directory', why, `choose a directory next to ${farm}`);
     }
     await fill(directory);
   } catch (error) {

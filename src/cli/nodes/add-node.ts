@@ -3,13 +3,13 @@ import { setTimeout } from 'node:timers/promises';
 import { Command } from 'commander';
 import { type Ipv4, mac, parseMac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
-import { cardsIdentity } from '../../farm/config/farm.ts';
+import { identityFromMacs } from '../../farm/config/farm.ts';
 import { addNodes } from '../../farm/edit/add-nodes.ts';
-import type { NewNode } from '../../farm/edit/taken.ts';
-import { operatingSystem } from '../../farm/machines/sightings.ts';
-import { dryRunOption, printDifference } from '../dry-run.ts';
+import type { NewNode } from '../../farm/edit/node-allocator.ts';
+import { operatingSystem } from '../../farm/machines/boot-tracker.ts';
+import { dryRunOption, printConfigDiff } from '../dry-run.ts';
 import { fetchStatus } from '../farm-status.ts';
-import { clientIdArgument, farmDirectory, ipv4Argument, numberArgument, several, uuidArgument } from '../options.ts';
+import { clientIdArgument, farmDirectory, ipv4Argument, numberArgument, collectRepeated, uuidArgument } from '../options.ts';
 import { printAdded } from './added-nodes.ts';
 
 interface AddNodeOptions {
@@ -27,35 +27,35 @@ interface AddNodeOptions {
 
 export function addNodeCommand(): Command {
   return new Command('add-node')
-    .description('add machines by their MAC addresses; name, address and id are the next free ones')
-    .argument('[mac...]', '52:54:00:12:34:56, 52-54-00-12-34-56, 5254.0012.3456 or 525400123456; A,B for two cards of one machine')
+    .description('add nodes by MAC address, assigning the next free name, IP address and ID')
+    .argument('[mac...]', '52:54:00:12:34:56, 52-54-00-12-34-56, 5254.0012.3456 or 525400123456; A,B for a machine with two NICs')
     .option('--name <name>', 'host name')
     .option('--ip <address>', 'address', ipv4Argument)
     .option('--id <id>', 'openMosix node id, 1 to 65535', numberArgument(1, 65_535))
-    .option('--uuid <guid>', 'its GUID, instead of a MAC address or beside it', uuidArgument)
-    .option('--client-id <id>', 'its DHCP client id in hex or as text:NAME, likewise', clientIdArgument)
-    .option('--network <network>', 'network of farm.yaml to take the address from (default: the first with a free one)')
-    .option('--profile <profile>', 'profile of farm.yaml (default: default)')
-    .option('--tag <tag>', 'a tag for them', several, [])
+    .option('--uuid <guid>', 'identify the machine by GUID, with or without a MAC address', uuidArgument)
+    .option('--client-id <id>', 'identify the machine by DHCP client ID (hex or text:NAME), with or without a MAC address', clientIdArgument)
+    .option('--network <network>', 'network to allocate the address from (default: the first with a free address)')
+    .option('--profile <profile>', 'profile to assign (default: default)')
+    .option('--tag <tag>', 'add a tag (repeatable)', collectRepeated, [])
     .option(...dryRunOption)
-    .option('--discover <count>', 'add the next unknown machines that are switched on, in their order', numberArgument(1, 65_535))
-    .action(async (words: string[], options: AddNodeOptions, command: Command) => {
-      // ROMs print an address with blanks, which make six arguments of it.
-      const macs = parseMac(words.join(' ')) === undefined ? words : [words.join(' ')];
+    .option('--discover <count>', 'wait for this many unknown machines and add them in the order they boot', numberArgument(1, 65_535))
+    .action(async (args: string[], options: AddNodeOptions, command: Command) => {
+      // Boot ROMs print a MAC address with spaces, so it may arrive as six arguments.
+      const macs = parseMac(args.join(' ')) === undefined ? args : [args.join(' ')];
       if (options.discover !== undefined) return discover(farmDirectory(command), macs, options, options.discover);
       const directory = farmDirectory(command);
       const edited = await addNodes(directory, newNodes(macs, options), options.dryRun === true);
-      if (options.dryRun === true) printDifference(edited);
+      if (options.dryRun === true) printConfigDiff(edited);
       else printAdded(directory, edited);
     });
 }
 
-/** Pause between two looks at the unknown machines, in milliseconds. A ROM asks for some tens of seconds, and gets its address at its next question. */
-const lookInterval = 500;
+/** A boot ROM retries DHCP for tens of seconds and gets its address on the next attempt. */
+const pollIntervalMs = 500;
 
 async function discover(directory: string, macs: readonly string[], options: AddNodeOptions, count: number): Promise<void> {
-  if (macs.length > 0 || isForOne(options) || options.dryRun === true) {
-    throw new FarmError('usage', '--discover finds the machines itself, and names them', 'give it --profile, --network and --tag alone');
+  if (macs.length > 0 || hasSingleNodeOptions(options) || options.dryRun === true) {
+    throw new FarmError('usage', '--discover finds the machines itself, and names them', 'combine it only with --profile, --network and --tag');
   }
   const since = Date.now();
   process.stderr.write(`waiting for ${count} machines: switch them on one after the other, in the order of their names\n`);
@@ -65,28 +65,28 @@ async function discover(directory: string, macs: readonly string[], options: Add
     if (!serving)
       throw new FarmError(
         'serve.absent',
-        'farm serve is not running, and nobody else hears new machines',
+        'farm serve is not running, so new machines cannot be discovered',
         'start it in another terminal, or: systemctl start farm',
       );
     const found = unknown.filter(({ lastSeen, detail }) => lastSeen >= since && detail !== operatingSystem).slice(-left);
-    // The machine that was heard last comes first in `unknown`: reversed, the list has the order in which people switched them on.
-    for (const { mac: card } of [...found].reverse()) printAdded(directory, await addNodes(directory, newNodes([card], options)));
+    // `unknown` is newest first; reverse it to get power-on order.
+    for (const { mac: nic } of [...found].reverse()) printAdded(directory, await addNodes(directory, newNodes([nic], options)));
     left -= found.length;
-    if (left > 0) await setTimeout(lookInterval);
+    if (left > 0) await setTimeout(pollIntervalMs);
   }
 }
 
-function isForOne({ name, ip, id, uuid, clientId }: AddNodeOptions): boolean {
+function hasSingleNodeOptions({ name, ip, id, uuid, clientId }: AddNodeOptions): boolean {
   return [name, ip, id, uuid, clientId].some((option) => option !== undefined);
 }
 
 function newNodes(macs: readonly string[], options: AddNodeOptions): readonly NewNode[] {
   const { name, ip, id, uuid, clientId, network, profile, tag } = options;
-  if (macs.length > 1 && isForOne(options)) {
+  if (macs.length > 1 && hasSingleNodeOptions(options)) {
     throw new FarmError('usage', '--name, --ip, --id, --uuid and --client-id are for one machine at a time', 'add the machines one by one, or let farm choose');
   }
   if (macs.length === 0 && uuid === undefined && clientId === undefined) {
-    throw new FarmError('usage', 'which machine?', 'give its MAC address, e.g. farm add-node 52:54:00:12:34:56, or --uuid or --client-id');
+    throw new FarmError('usage', 'no machine specified', 'give its MAC address, e.g. farm add-node 52:54:00:12:34:56, or --uuid or --client-id');
   }
   const common = {
     name,
@@ -98,5 +98,5 @@ function newNodes(macs: readonly string[], options: AddNodeOptions): readonly Ne
     ...(uuid === undefined ? {} : { uuid }),
     ...(clientId === undefined ? {} : { clientId }),
   };
-  return macs.length === 0 ? [common] : macs.map((text) => ({ ...common, ...cardsIdentity(text.split(',').map(mac)) }));
+  return macs.length === 0 ? [common] : macs.map((text) => ({ ...common, ...identityFromMacs(text.split(',').map(mac)) }));
 }

@@ -1,13 +1,13 @@
-// farm boot: chooses what nodes do when they boot, once or every time, and shows it.
+// farm boot: shows or sets persistent and one-shot boot actions.
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
-import { actionNow, bootActions, nothingOrdered } from '../../farm/config/actions.ts';
+import { actionNow, bootActions, noRequestedActions } from '../../farm/config/actions.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { identityText } from '../../farm/config/farm.ts';
-import { giveCommand, listActions } from '../../farm/machines/action-orders.ts';
+import { submitActionCommand, listActions } from '../../farm/machines/action-commands.ts';
 import { selectNodes } from '../../farm/select-nodes.ts';
 import { reinstallFile } from '../../server/node-files.ts';
 import { type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
@@ -16,22 +16,22 @@ import { table } from '../text.ts';
 
 export function bootCommand(): Command {
   return withExclude(new Command('boot'))
-    .description('say what nodes do when they boot: default, local, memtest, shell or reinstall; without arguments, show it')
-    .argument('[nodes...]', `nodes (${nodesArgument}), then the action; default takes back what was said before`)
-    .option('--once', 'at the next boot only')
-    .option('--json', 'for programs')
-    .action(async (words: readonly string[], options: ExcludeOption & { once?: boolean; json?: boolean }, command: Command) => {
+    .description('show boot actions, or set one: default, local, memtest, shell or reinstall')
+    .argument('[nodes...]', `nodes (${nodesArgument}), then the action; "default" clears an earlier action`)
+    .option('--once', 'apply to the next boot only')
+    .option('--json', 'output as JSON')
+    .action(async (args: readonly string[], options: ExcludeOption & { once?: boolean; json?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
-      if (words.length === 0) await show(directory, options.json === true);
-      else await order(directory, words.slice(0, -1), words.at(-1) ?? '', options.once === true, options.exclude);
+      if (args.length === 0) await showBootActions(directory, options.json === true);
+      else await setBootAction(directory, args.slice(0, -1), args.at(-1) ?? '', options.once === true, options.exclude);
     });
 }
 
-async function order(directory: string, nodes: readonly string[], word: string, once: boolean, exclude: readonly string[]): Promise<void> {
-  const action = bootActions.find((candidate) => candidate === word);
+async function setBootAction(directory: string, nodes: readonly string[], actionName: string, once: boolean, exclude: readonly string[]): Promise<void> {
+  const action = bootActions.find((candidate) => candidate === actionName);
   if (action === undefined)
-    throw new FarmError('usage', `there is no boot action ${word}`, `actions are ${bootActions.join(', ')}; they stand behind the nodes`);
-  if (nodes.length === 0) throw new FarmError('usage', `which nodes are to boot ${action}?`, `write them before it: farm boot n1 n2 ${action}`);
+    throw new FarmError('usage', `there is no boot action ${actionName}`, `actions are ${bootActions.join(', ')}; put the action after the nodes`);
+  if (nodes.length === 0) throw new FarmError('usage', `no nodes specified for boot action ${action}`, `write them before it: farm boot n1 n2 ${action}`);
   const chosen = selectNodes(loadFarm(directory), nodes, exclude).map(identityText);
   if (action === 'reinstall' && !existsSync(join(directory, reinstallFile))) {
     throw new FarmError(
@@ -40,14 +40,14 @@ async function order(directory: string, nodes: readonly string[], word: string, 
       'write the program that the nodes are to run there',
     );
   }
-  await giveCommand(directory, { id: randomUUID(), nodes: chosen, action, once }, Date.now());
+  await submitActionCommand(directory, { id: randomUUID(), nodes: chosen, action, once }, Date.now());
 }
 
-async function show(directory: string, json: boolean): Promise<void> {
-  const ordered = await listActions(directory);
+async function showBootActions(directory: string, json: boolean): Promise<void> {
+  const actions = await listActions(directory);
   const now = Date.now();
   const nodes = loadFarm(directory).nodes.map((node) => {
-    const { standing, once, attempt } = ordered[identityText(node)] ?? nothingOrdered;
+    const { standing, once, attempt } = actions[identityText(node)] ?? noRequestedActions;
     return { node: node.name, action: standing ?? node.profile.boot, once, booting: attempt === undefined ? undefined : actionNow({ attempt }, now) };
   });
   if (json) console.log(JSON.stringify(nodes, undefined, 2));

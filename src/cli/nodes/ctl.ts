@@ -1,34 +1,34 @@
 // farm ctl: runs mosctl on nodes, from the server.
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
-import { wordsComplaint } from '../../cluster/messages/server/orders.ts';
+import { validateCtlArgs } from '../../cluster/messages/server/ctl-commands.ts';
 import { loadFarm } from '../../farm/config/config.ts';
-import { type CtlAnswer, giveOrder } from '../../server/ctl.ts';
+import { type CtlReply, sendCtlRequest } from '../../server/ctl.ts';
 import { chosenNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 
-const no = 1;
-const unable = 2;
+const exitNegative = 1;
+const exitError = 2;
 
 export function ctlCommand(): Command {
   return withExclude(new Command('ctl'))
-    .description('run mosctl on nodes: farm ctl n1,n2 block')
+    .description('run mosctl on nodes, e.g. farm ctl n1,n2 block')
     .argument('<nodes>', nodesArgument)
-    .argument('<words...>', 'a command of mosctl')
-    .option('--json', 'for programs')
+    .argument('<words...>', 'mosctl command and arguments')
+    .option('--json', 'output as JSON')
     .action(async (nodes: string, words: readonly string[], options: ExcludeOption & { json?: boolean }, command: Command) => {
-      const complaint = wordsComplaint(words);
-      if (complaint !== undefined) throw new FarmError('usage', complaint, 'farm ctl NODES status');
+      const usageError = validateCtlArgs(words);
+      if (usageError !== undefined) throw new FarmError('usage', usageError, 'farm ctl NODES status');
       const directory = farmDirectory(command);
       const names = chosenNodes(options, [nodes])(loadFarm(directory)).map(({ name }) => name);
-      const answers = await giveOrder(directory, { nodes: names, words });
-      if (options.json === true) console.log(JSON.stringify(answers, undefined, 2));
-      else for (const answer of answers) tell(answer, answers.length > 1);
-      process.exitCode = Math.max(0, ...answers.map(({ outcome }) => (outcome.kind === 'silent' || outcome.status > no ? unable : outcome.status)));
+      const replies = await sendCtlRequest(directory, { nodes: names, words });
+      if (options.json === true) console.log(JSON.stringify(replies, undefined, 2));
+      else for (const reply of replies) printReply(reply, replies.length > 1);
+      process.exitCode = Math.max(0, ...replies.map(({ outcome }) => (outcome.kind === 'silent' || outcome.status > exitNegative ? exitError : outcome.status)));
     });
 }
 
-function tell({ node, outcome }: CtlAnswer, named: boolean): void {
+function printReply({ node, outcome }: CtlReply, named: boolean): void {
   if (outcome.kind === 'silent') {
     process.stderr.write(`${node}: no answer; it may be off, or has not reported since: farm status\n`);
     return;

@@ -1,4 +1,4 @@
-// farm job: lists, checkpoints, restarts and ends the jobs of all nodes, from the server.
+// farm job: lists, checkpoints, restarts and kills jobs from the server.
 import { constants } from 'node:os';
 import { basename } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
@@ -6,60 +6,60 @@ import { FarmError } from '../../base/errors.ts';
 import type { JobListed } from '../../cluster/messages/server/jobs.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import type { Farm } from '../../farm/config/farm.ts';
-import { askServer, readAnswer } from '../../farm/edit/ask-server.ts';
+import { callServer, parseControlResponse } from '../../farm/edit/control-client.ts';
 import {
-  actPatience,
+  actionTimeoutMs,
   findJob,
-  type JobLeft,
-  type JobOrder,
-  type JobsSeen,
+  type UnlistedJob,
+  type JobCommand,
+  type JobOverview,
   jobsPath,
   readJobKilled,
   readJobReply,
   readJobRestarted,
   readJobSaved,
-  readJobsSeen,
+  readJobOverview,
 } from '../../farm/jobs/jobs.ts';
 import { jobSubmit } from '../batch/submit.ts';
 import { farmDirectory } from '../options.ts';
-import { printable, spanText, table } from '../text.ts';
+import { printable, formatDuration, table } from '../text.ts';
 
-const unable = 2;
-const idArgument = 'the id of a job, or a beginning of it that no other has: 3-1042';
+const exitError = 2;
+const idArgument = 'job ID or unique prefix, e.g. 3-1042';
 
 interface JsonOption {
   readonly json?: boolean;
 }
 
 export function jobCommand(): Command {
-  const command = new Command('job').description('the jobs of all nodes: list, show, checkpoint, restart, kill; submit to the batch queue');
+  const command = new Command('job').description('manage cluster jobs and submit batch jobs');
   for (const part of [jobList(), jobShow(), jobCheckpoint(), jobRestart(), jobKill(), jobSubmit()]) command.addCommand(part);
   return command;
 }
 
 function jobList(): Command {
   return new Command('list')
-    .description('every job that mosrun started, where it runs, and its last checkpoint')
-    .option('--json', 'for programs')
+    .description('list mosrun jobs with their node and last checkpoint')
+    .option('--json', 'output as JSON')
     .action(async ({ json }: JsonOption, command: Command) => {
       const directory = farmDirectory(command);
       const farm = loadFarm(directory);
-      const seen = await order(directory, { ask: 'list' }, readJobsSeen);
+      const seen = await sendJobRequest(directory, { ask: 'list' }, readJobOverview);
       if (json === true) console.log(JSON.stringify(seen, undefined, 2));
       else process.stdout.write(listText(farm, seen, Date.now()));
-      complain(seen, json === true);
+      reportUnreachable(seen, json === true);
     });
 }
 
 function jobShow(): Command {
   return new Command('show')
-    .description('all that is known of one job')
+    .description('show details of a job')
     .argument('<id>', idArgument)
-    .option('--json', 'for programs')
+    .option('--json', 'output as JSON')
     .action(async (id: string, { json }: JsonOption, command: Command) => {
       const directory = farmDirectory(command);
       const farm = loadFarm(directory);
-      const seen = await order(directory, { ask: 'list' }, readJobsSeen);
+      const seen = await sendJobRequest(directory, { ask: 'list' }, readJobOverview);
       const job = findJob(seen, id);
       if (json === true) console.log(JSON.stringify(job, undefined, 2));
       else process.stdout.write(showText(farm, job, Date.now()));
@@ -68,37 +68,37 @@ function jobShow(): Command {
 
 function jobCheckpoint(): Command {
   return new Command('checkpoint')
-    .description('make a checkpoint of a job now; it runs on')
+    .description('checkpoint a job and leave it running')
     .argument('<id>', idArgument)
-    .option('--json', 'for programs')
+    .option('--json', 'output as JSON')
     .action(async (id: string, { json }: JsonOption, command: Command) => {
-      const made = await order(farmDirectory(command), { ask: 'checkpoint', job: id }, readJobSaved);
-      console.log(json === true ? JSON.stringify(made, undefined, 2) : `job ${made.job}: checkpoint ${made.number}, ${megabytes(made.bytes)} MB`);
+      const result = await sendJobRequest(farmDirectory(command), { ask: 'checkpoint', job: id }, readJobSaved);
+      console.log(json === true ? JSON.stringify(result, undefined, 2) : `job ${result.job}: checkpoint ${result.number}, ${megabytes(result.bytes)} MB`);
     });
 }
 
 function jobRestart(): Command {
   return new Command('restart')
-    .description('take a job back to its last checkpoint, or make one again whose home is lost')
+    .description('restart a job from its last checkpoint, even if its home node is lost')
     .argument('<id>', idArgument)
-    .option('--node <name>', 'on this node; without it where it does best')
-    .option('--json', 'for programs')
+    .option('--node <name>', 'restart on this node (default: the best available)')
+    .option('--json', 'output as JSON')
     .action(async (id: string, { node, json }: JsonOption & { readonly node?: string }, command: Command) => {
-      const made = await order(farmDirectory(command), { ask: 'restart', job: id, node }, readJobRestarted);
-      console.log(json === true ? JSON.stringify(made, undefined, 2) : `job ${made.job} is made again on ${made.node}`);
+      const result = await sendJobRequest(farmDirectory(command), { ask: 'restart', job: id, node }, readJobRestarted);
+      console.log(json === true ? JSON.stringify(result, undefined, 2) : `job ${result.job} restarted on ${result.node}`);
     });
 }
 
 function jobKill(): Command {
   return new Command('kill')
-    .description('signal a job; of one whose home is lost, remove its checkpoints')
+    .description('send a signal to a job, or remove its checkpoints if its home node is lost')
     .argument('<id>', idArgument)
-    .option('--signal <name>', 'another signal than TERM: KILL, USR1, ...', signalArgument, 'SIGTERM')
-    .option('--json', 'for programs')
+    .option('--signal <name>', 'signal to send, e.g. KILL or USR1', signalArgument, 'SIGTERM')
+    .option('--json', 'output as JSON')
     .action(async (id: string, { signal, json }: JsonOption & { readonly signal: string }, command: Command) => {
-      const did = await order(farmDirectory(command), { ask: 'kill', job: id, signal }, readJobKilled);
-      if (json === true) console.log(JSON.stringify(did, undefined, 2));
-      else if (did.done === 'removed') console.log(`job ${did.job} did not run; its checkpoints are removed`);
+      const result = await sendJobRequest(farmDirectory(command), { ask: 'kill', job: id, signal }, readJobKilled);
+      if (json === true) console.log(JSON.stringify(result, undefined, 2));
+      else if (result.done === 'removed') console.log(`job ${result.job} did not run; its checkpoints are removed`);
     });
 }
 
@@ -110,7 +110,7 @@ function signalArgument(text: string): string {
   throw new InvalidArgumentError('Write the name of a signal, such as TERM, KILL or USR1, or its number.');
 }
 
-function listText(farm: Farm, { jobs, left }: JobsSeen, now: number): string {
+function listText(farm: Farm, { jobs, left }: JobOverview, now: number): string {
   if (jobs.length + left.length === 0) return 'No jobs. mosrun on a node starts one.\n';
   const name = namesOf(farm);
   const rows = jobs.map((job) => {
@@ -123,7 +123,7 @@ function listText(farm: Farm, { jobs, left }: JobsSeen, now: number): string {
   return table([['JOB', 'HOME', 'NODE', 'USER', 'COMMAND', 'CPU', 'MB', 'MOVES', 'STATE', 'CHECKPOINT'], ...rows, ...others]);
 }
 
-function showText(farm: Farm, job: JobListed | JobLeft, now: number): string {
+function showText(farm: Farm, job: JobListed | UnlistedJob, now: number): string {
   const name = namesOf(farm);
   const lines: (readonly [string, string])[] = [
     ['job', job.id],
@@ -134,7 +134,7 @@ function showText(farm: Farm, job: JobListed | JobLeft, now: number): string {
     ['state', job.state === 'ended' && 'status' in job ? `ended with status ${job.status}` : job.state],
   ];
   if ('node' in job) {
-    lines.push(['node', job.goingTo === undefined ? name(job.node) : `${name(job.node)}, on its way to ${name(job.goingTo)}`]);
+    lines.push(['node', job.goingTo === undefined ? name(job.node) : `${name(job.node)}, migrating to ${name(job.goingTo)}`]);
     lines.push(['pid at home', String(job.pid)], ['directory', job.directory], ['began', age(job.began, now)], ['moves', String(job.moves)]);
     lines.push(['cpu', `${job.cpu.toFixed(2)}, ${Math.round(job.used / 1000)} s used`], ['memory', `${megabytes(job.memory)} MB`]);
     if (job.locked) lines.push(['locked', 'the balancer leaves it where it is']);
@@ -163,25 +163,25 @@ function megabytes(bytes: number): string {
 }
 
 function age(at: number | undefined, now: number): string {
-  return at === undefined ? '-' : `${spanText(now - at)} ago`;
+  return at === undefined ? '-' : `${formatDuration(now - at)} ago`;
 }
 
-/** Names the nodes whose jobs are not known. The jobs that are known are shown all the same. */
-function complain({ silent }: JobsSeen, json: boolean): void {
+/** Warns about nodes that did not reply and sets the exit status. */
+function reportUnreachable({ silent }: JobOverview, json: boolean): void {
   if (silent.length === 0) return;
-  process.exitCode = unable;
+  process.exitCode = exitError;
   if (json) return;
   for (const { node, reason } of silent) process.stderr.write(`${node}: its jobs are not known: ${reason}\n`);
 }
 
-/** Asks the server to do something with jobs. Throws `FarmError` `serve.absent`, `serve.answer`, and the errors of the server and of the agents. */
-async function order<Answer>(directory: string, question: JobOrder, read: (value: unknown) => Answer): Promise<Answer> {
-  const answer = await askServer(directory, jobsPath, 2 * actPatience, JSON.stringify(question));
-  if (answer === undefined) throw new FarmError('serve.absent', 'farm serve is not running, and nodes are asked by it', 'start it: farm serve');
-  if (answer.status !== 200)
-    throw new FarmError('job.refused', `the running server did not take it: ${answer.text.trim()}`, 'is it of this version? restart farm serve');
-  const told = readAnswer(answer, (value) => readJobReply(value, read));
-  if ('ok' in told) return told.ok;
-  const { error: reply } = told;
+/** Throws `FarmError` `serve.absent`, `serve.answer`, or an error from the server or an agent. */
+async function sendJobRequest<Answer>(directory: string, request: JobCommand, read: (value: unknown) => Answer): Promise<Answer> {
+  const response = await callServer(directory, jobsPath, 2 * actionTimeoutMs, JSON.stringify(request));
+  if (response === undefined) throw new FarmError('serve.absent', 'farm serve is not running, so nodes cannot be queried', 'start it: farm serve');
+  if (response.status !== 200)
+    throw new FarmError('job.refused', `the running server rejected the request: ${response.text.trim()}`, 'it may be a different version: restart farm serve');
+  const parsed = parseControlResponse(response, (value) => readJobReply(value, read));
+  if ('ok' in parsed) return parsed.ok;
+  const { error: reply } = parsed;
   throw new FarmError(reply.code, reply.message, reply.hint);
 }

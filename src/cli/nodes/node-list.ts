@@ -1,12 +1,12 @@
 // farm node list and show: the machines in farm.yaml, and where each of their values comes from.
 import { Command } from 'commander';
 import { loadFarm } from '../../farm/config/config.ts';
-import { cardsOf, identityText, type Node } from '../../farm/config/farm.ts';
+import { macsOf, identityText, type Node } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import { clientIdText } from '../../farm/config/identifiers.ts';
 import { openmosixLines } from '../../farm/config/openmosix-setting.ts';
-import { joinedVars } from '../../farm/config/vars.ts';
-import { chosenNodes, type ExcludeOption, nodesArgument, someOrAll, withExclude } from '../node-sets.ts';
+import { mergeVars } from '../../farm/config/vars.ts';
+import { chosenNodes, type ExcludeOption, nodesArgument, chosenOrAllNodes, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 import { printable, table } from '../text.ts';
 
@@ -16,11 +16,11 @@ interface ListOptions extends ExcludeOption {
 }
 
 export function nodeList(): Command {
-  return withExclude(new Command('list').description('list nodes, all or some').argument('[nodes...]', nodesArgument))
-    .option('--fold', 'their names only, as short as they can be written: n[1-20]')
-    .option('--json', 'for programs')
+  return withExclude(new Command('list').description('list nodes').argument('[nodes...]', nodesArgument))
+    .option('--fold', 'print only the names, folded into ranges: n[1-20]')
+    .option('--json', 'output as JSON')
     .action((sets: string[], options: ListOptions, command: Command) => {
-      const nodes = someOrAll(options, sets)(loadFarm(farmDirectory(command)));
+      const nodes = chosenOrAllNodes(options, sets)(loadFarm(farmDirectory(command)));
       if (options.json === true) console.log(JSON.stringify(nodes.map(summary), undefined, 2));
       else if (options.fold === true) console.log(foldNames(nodes.map(({ name }) => name)));
       else if (nodes.length === 0) console.log('No nodes yet. Add one with: farm add-node <mac>');
@@ -49,9 +49,9 @@ function summary({ name, id, mac, otherMacs, uuid, clientId, address, network, p
 
 export function nodeShow(): Command {
   return withExclude(
-    new Command('show').description('show all that is said of nodes, and where: node, profile or default').argument('<nodes...>', nodesArgument),
+    new Command('show').description('show node settings and their source: node, profile or default').argument('<nodes...>', nodesArgument),
   )
-    .option('--json', 'for programs')
+    .option('--json', 'output as JSON')
     .action((sets: string[], options: ListOptions, command: Command) => {
       const nodes = chosenNodes(options, sets)(loadFarm(farmDirectory(command)));
       if (options.json === true)
@@ -64,7 +64,7 @@ export function nodeShow(): Command {
         );
       else
         console.log(
-          nodes.map((node) => `${node.name}\n${table(valuesOf(node).map(({ key, value, from }) => [`  ${key}`, valueWords(value), from]))}`).join('\n'),
+          nodes.map((node) => `${node.name}\n${table(valuesOf(node).map(({ key, value, from }) => [`  ${key}`, formatValue(value), from]))}`).join('\n'),
         );
     });
 }
@@ -78,7 +78,7 @@ interface Value {
 function valuesOf(node: Node): readonly Value[] {
   const { name, profile, network, tags } = node;
   const own = `node ${name}`;
-  const said = (key: string, value: unknown): readonly Value[] => (value === undefined ? [] : [{ key, value, from: own }]);
+  const ownValue = (key: string, value: unknown): readonly Value[] => (value === undefined ? [] : [{ key, value, from: own }]);
   const booted = {
     image: profile.image,
     root: profile.root,
@@ -90,28 +90,28 @@ function valuesOf(node: Node): readonly Value[] {
     openmosix: openmosixLines(profile.openmosix).map(({ key, value }) => `${key}=${value}`),
   };
   return [
-    ...said('id', node.id),
-    ...said('mac', node.otherMacs === undefined ? node.mac : cardsOf(node)),
-    ...said('client_id', node.clientId === undefined ? undefined : clientIdText(node.clientId)),
-    ...said('uuid', node.uuid),
-    ...said('relay_port', node.relayPort === undefined ? undefined : identityText({ relayPort: node.relayPort })),
-    ...said('ip', node.address),
+    ...ownValue('id', node.id),
+    ...ownValue('mac', node.otherMacs === undefined ? node.mac : macsOf(node)),
+    ...ownValue('client_id', node.clientId === undefined ? undefined : clientIdText(node.clientId)),
+    ...ownValue('uuid', node.uuid),
+    ...ownValue('relay_port', node.relayPort === undefined ? undefined : identityText({ relayPort: node.relayPort })),
+    ...ownValue('ip', node.address),
     { key: 'network', value: network.name, from: `ip ${node.address}` },
     { key: 'profile', value: [profile.name, ...profile.ancestors].join(' <- '), from: own },
     ...tags.map((tag) => ({ key: 'tag', value: tag, from: profile.tags.includes(tag) ? `profile ${profile.name}` : own })),
     ...Object.entries(booted).map(([key, value]) => ({ key, value, from: profile.origins[key] ?? 'default' })),
-    ...joinedVars(node.vars).said,
+    ...mergeVars(node.vars).said,
     ...node.options.map((option) => ({ key: `option ${option.name}`, value: option.code, from: own })),
     ...profile.options.map((option) => ({ key: `option ${option.name}`, value: option.code, from: `profile ${profile.name}` })),
   ];
 }
 
-function valueWords(value: unknown): string {
-  return Array.isArray(value) ? value.map(partWords).join(' ') || '-' : partWords(value);
+function formatValue(value: unknown): string {
+  return Array.isArray(value) ? value.map(formatItem).join(' ') || '-' : formatItem(value);
 }
 
-/** Writes one value in one line: people's own values can have parts or several lines. */
-function partWords(value: unknown): string {
+/** Formats a value on one line; user-defined values may be nested or multi-line. */
+function formatItem(value: unknown): string {
   const text = typeof value === 'object' ? JSON.stringify(value) : String(value);
   return /\p{Cc}/u.test(text) ? printable(JSON.stringify(text)) : text;
 }

@@ -1,11 +1,11 @@
-// farm node: the command that all commands about the machines in farm.yaml belong to.
+// farm node: parent of the node commands.
 import { Command } from 'commander';
-import { nodeExport, nodeImport } from './node-exchange.ts';
+import { nodeExport, nodeImport } from './node-import-export.ts';
 import { nodeList, nodeShow } from './node-list.ts';
 import { nodeRemove, nodeRename, nodeSet } from './node-set.ts';
 
 export function nodeCommand(): Command {
-  const command = new Command('node').description('list, show, change, rename, remove, import and export the machines of the farm');
+  const command = new Command('node').description('manage nodes');
   for (const part of [nodeList(), nodeShow(), nodeSet(), nodeRename(), nodeRemove(), nodeImport(), nodeExport()]) command.addCommand(part);
   return command;
 }

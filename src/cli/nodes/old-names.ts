@@ -1,9 +1,9 @@
-// Tells which files of the overlays a renamed node no longer gets, because their tag has its old name.
+// Warns about overlay files still tagged with a renamed node's old name.
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { overlayDirectory } from '../../farm/config/directory.ts';
 
-/** `names` has the new name of each node by its old one. */
+/** `names` maps old names to new ones. */
 export function warnOfOldNames(directory: string, names: ReadonlyMap<string, string>): void {
   const visit = (parent: string): void => {
     for (const entry of readdirSync(parent, { withFileTypes: true })) {

@@ -4,16 +4,16 @@ import { flagNames } from '../../cluster/entry.ts';
 import type { FarmStatus, NodeStatus } from '../../farm/machines/status.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
-import { faultText, spanText, table } from '../text.ts';
+import { formatOverlayError, formatDuration, table } from '../text.ts';
 import { watchStatus } from './status-watch.ts';
 
 const mebibyte = 2 ** 20;
 
 export function statusCommand(): Command {
   return new Command('status')
-    .description('show every node: stage, address, last seen')
-    .option('--watch', 'again every second until q; without a terminal a line for each change')
-    .option('--json', 'for programs')
+    .description('show the boot stage, address and load of every node')
+    .option('--watch', 'refresh every second (q quits); without a terminal, print one line per change')
+    .option('--json', 'output as JSON')
     .action(async (options: { watch?: boolean; json?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
       if (options.watch === true) return watchStatus({ ask: () => fetchStatus(directory), text: statusText, json: options.json === true });
@@ -23,7 +23,6 @@ export function statusCommand(): Command {
     });
 }
 
-/** Writes the tables for people. */
 function statusText(status: FarmStatus, now: number): string {
   const lines: string[] = [];
   if (!status.serving) lines.push('farm serve is not running; this is what it saw last.\n\n');
@@ -33,7 +32,7 @@ function statusText(status: FarmStatus, now: number): string {
   else {
     const rows = status.nodes.map((node) => {
       const { name, id, address, mac = '', stage, lastSeen, detail = '' } = node;
-      return [name, String(id), address, mac, stage, ...load(node), age(lastSeen, now), detail];
+      return [name, String(id), address, mac, stage, ...loadCells(node), age(lastSeen, now), detail];
     });
     lines.push(table([['NODE', 'ID', 'ADDRESS', 'MAC', 'STAGE', 'LOAD', 'FREE MB', 'FLAGS', 'LAST SEEN', 'DETAIL'], ...rows]));
   }
@@ -42,22 +41,22 @@ function statusText(status: FarmStatus, now: number): string {
     lines.push(table(status.unknown.map(({ mac, detail, lastSeen }) => [mac, age(lastSeen, now), detail ?? '', `farm add-node ${mac}`])));
   }
   const faults = status.faults ?? [];
-  if (faults.length > 0) lines.push('\nFiles of the overlays that cannot be used:\n', ...faults.map(faultText));
+  if (faults.length > 0) lines.push('\nFiles of the overlays that cannot be used:\n', ...faults.map(formatOverlayError));
   const images = (status.damagedImages ?? []).map(({ error, hint }) => `  ${error}\n    ${hint}\n`);
   if (images.length > 0) lines.push('\nImages that nodes cannot boot:\n', ...images);
   return lines.join('');
 }
 
-/** Returns a node's load, where 1 is a standard processor, its free and total memory, and the flags that its administrator has set. */
-function load({ stage, cluster, agent }: NodeStatus): readonly [string, string, string] {
+/** Returns a node's load (1 = one standard CPU), free and total memory, and administrative flags. */
+function loadCells({ stage, cluster, agent }: NodeStatus): readonly [string, string, string] {
   if (cluster === undefined || cluster.state !== 'alive' || stage === 'off' || stage === 'silent') return ['-', '-', '-'];
   const { measures, flags } = cluster.facts;
-  const words = [...flagNames.filter((name) => flags[name]), ...(agent?.takesJobs === false ? ['nojobs'] : [])].join(',');
-  if (measures === undefined) return ['-', '-', words];
+  const flagText = [...flagNames.filter((name) => flags[name]), ...(agent?.takesJobs === false ? ['nojobs'] : [])].join(',');
+  if (measures === undefined) return ['-', '-', flagText];
   const { usable, total } = measures.memory;
-  return [(measures.load / 100).toFixed(2), `${Math.round(usable / mebibyte)}/${Math.round(total / mebibyte)}`, words === '' ? '-' : words];
+  return [(measures.load / 100).toFixed(2), `${Math.round(usable / mebibyte)}/${Math.round(total / mebibyte)}`, flagText === '' ? '-' : flagText];
 }
 
 function age(at: number | undefined, now: number): string {
-  return at === undefined ? 'never' : `${spanText(now - at)} ago`;
+  return at === undefined ? 'never' : `${formatDuration(now - at)} ago`;
 }

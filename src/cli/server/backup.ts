@@ -1,4 +1,4 @@
-// farm backup: makes a backup of the farm while its nodes work, and lists those that are there.
+// farm backup: creates and lists backups of a running farm.
 import { Command } from 'commander';
 import { type BackupReport, backUp } from '../../backup/back-up.ts';
 import { prune } from '../../backup/prune.ts';
@@ -12,7 +12,7 @@ import { farmDirectory } from '../options.ts';
 import { openProgress } from '../progress.ts';
 import { printable, sizeText, table } from '../text.ts';
 
-const toOption = ['--to <place>', 'a directory, or sftp:USER@HOST:/DIR (default: `backup.to` in farm.yaml)'] as const;
+const toOption = ['--to <place>', 'backup location: a directory or sftp:USER@HOST:/DIR (default: `backup.to` in farm.yaml)'] as const;
 
 interface BackupOptions {
   readonly to?: string;
@@ -22,14 +22,14 @@ interface BackupOptions {
 
 export function backupCommand(): Command {
   const list = new Command('list')
-    .description('show the backups that are there')
+    .description('list backups')
     .option(...toOption)
-    .option('--json', 'for programs')
+    .option('--json', 'output as JSON')
     .action(async (_options: unknown, command: Command) => showList(farmDirectory(command), command.optsWithGlobals()));
   return new Command('backup')
-    .description('back up images, shared files, state and what nodes have written, while they work; encrypted, and only what is new')
+    .description('create an encrypted, incremental backup of images, shared files, state and private trees while nodes run')
     .option(...toOption)
-    .option('--init', 'start over in a place whose earlier backups are gone, such as a new disk')
+    .option('--init', 'reinitialize a location whose earlier backups are gone, e.g. a new disk')
     .option('--forget-disks', 'no longer expect disks that were mounted in the farm during earlier backups')
     .action(async (options: BackupOptions, command: Command) => makeBackup(farmDirectory(command), options))
     .addCommand(list);
@@ -48,19 +48,19 @@ async function makeBackup(directory: string, { to, init = false, forgetDisks = f
   try {
     const report = await backUp({ farm, repository, init, forgetDisks, clock: systemClock, onProgress: progress.show, signal });
     progress.done(`backup ${report.id}: ${report.files} files, ${sizeText(report.totalBytes)}, of which ${sizeText(report.addedBytes)} are new`);
-    tellChanged(report, progress.done);
+    printChangedFiles(report, progress.done);
     for (const { path, target } of report.keptLinks) progress.done(printable(`${path} is stored as a symlink: ${target} is not in the backup`));
     for (const path of report.empty) progress.done(printable(`${path} is empty: if its files are on another disk, that is not mounted`));
     progress.show('remove old backups');
     const removed = await prune(repository, farm.name, farm.backup.keep, signal);
     if (removed > 0) progress.done(`${removed} old ${removed === 1 ? 'backup' : 'backups'} removed`);
     if (report.unmounted.length > 0) {
-      const names = [...report.unmounted, ...report.unread.slice(0, shownMost)].map(printable).join('\n  ');
+      const names = [...report.unmounted, ...report.unread.slice(0, maxShownPaths)].map(printable).join('\n  ');
       const hint = 'mount the disk and run it again; if the disk is gone for good, remove it from /etc/fstab and add --forget-disks';
       throw new FarmError('backup.unmounted', `the backup lacks the files of:\n  ${names}`, hint);
     }
     if (report.unread.length > 0) {
-      const names = report.unread.slice(0, shownMost).join('\n  ');
+      const names = report.unread.slice(0, maxShownPaths).join('\n  ');
       throw new FarmError(
         'backup.unread',
         `${report.unread.length} files could not be read, and are not in the backup:\n  ${names}`,
@@ -73,14 +73,13 @@ async function makeBackup(directory: string, { to, init = false, forgetDisks = f
   }
 }
 
-/** Most paths that are printed. */
-const shownMost = 20;
+const maxShownPaths = 20;
 
-function tellChanged({ changed }: BackupReport, print: (line: string) => void): void {
+function printChangedFiles({ changed }: BackupReport, print: (line: string) => void): void {
   if (changed.length === 0) return;
-  print('changed while they were read, and perhaps half old and half new:');
-  for (const path of changed.slice(0, shownMost)) print(`  ${printable(path)}`);
-  if (changed.length > shownMost) print(`  and ${changed.length - shownMost} more`);
+  print('changed while they were read, so possibly inconsistent:');
+  for (const path of changed.slice(0, maxShownPaths)) print(`  ${printable(path)}`);
+  if (changed.length > maxShownPaths) print(`  and ${changed.length - maxShownPaths} more`);
 }
 
 async function showList(directory: string, { to, json }: { to?: string; json?: boolean }): Promise<void> {

@@ -1,21 +1,21 @@
-// The command `farm dhcp why`: prints what the server answers a machine, and why.
+// farm dhcp why: explains the server's DHCP reply to a machine.
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
 import { type Ipv4, mac } from '../../base/addresses.ts';
 import type { BootPlan } from '../../boot/plan.ts';
 import type { DiscoveringFirmware } from '../../dhcp/discover.ts';
 import { copyLeases, leasesFile } from '../../dhcp/leases/lease-store.ts';
-import { actionNow, nothingOrdered } from '../../farm/config/actions.ts';
+import { actionNow, noRequestedActions } from '../../farm/config/actions.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { stateDirectory } from '../../farm/config/directory.ts';
 import { identityText, type Node } from '../../farm/config/farm.ts';
 import { indexFarm } from '../../farm/config/registry.ts';
-import { type DhcpQuestion, type DhcpWhy, explainDhcp } from '../../farm/explain/explain-dhcp.ts';
+import { type DhcpQuery, type DhcpExplanation, explainDhcp } from '../../farm/explain/explain-dhcp.ts';
 import { Images } from '../../farm/images/images.ts';
 import { readActions } from '../../farm/machines/action-store.ts';
-import { LastCards } from '../../farm/machines/last-cards.ts';
-import { readObserved } from '../../farm/machines/observatory.ts';
-import { bootPlan, dhcpQuestions } from '../../farm/planning.ts';
+import { LastNics } from '../../farm/machines/last-nics.ts';
+import { readObserved } from '../../farm/machines/boot-state-store.ts';
+import { bootPlan, createDhcpCallbacks } from '../../farm/planning.ts';
 import { clientIdArgument, farmDirectory, ipv4Argument, relayIdArgument, uuidArgument } from '../options.ts';
 import { table } from '../text.ts';
 
@@ -32,17 +32,17 @@ interface WhyOptions {
 }
 
 export function dhcpCommand(): Command {
-  return new Command('dhcp').description('what the DHCP service answers').addCommand(
+  return new Command('dhcp').description('inspect the DHCP service').addCommand(
     new Command('why')
-      .description('which rule gives a machine which address, options and boot file')
-      .argument('<mac>', 'its MAC address')
-      .option('--uuid <guid>', 'the GUID that it sends (option 97)', uuidArgument)
-      .option('--client-id <id>', 'the client id that it sends (option 61), in hex or as text:NAME', clientIdArgument)
-      .option('--relay <address>', 'the relay through which it asks', ipv4Argument)
-      .option('--circuit <id>', 'the circuit id that the relay adds (82.1), as text or hex:...', relayIdArgument)
-      .option('--remote <id>', 'the remote id that the relay adds (82.2)', relayIdArgument)
-      .addOption(new Option('--arch <firmware>', 'what it boots with this firmware (default: every kind)').choices(firmwares))
-      .option('--json', 'for programs')
+      .description('show the address, options and boot file a machine gets, and why')
+      .argument('<mac>', 'MAC address')
+      .option('--uuid <guid>', 'client GUID (option 97)', uuidArgument)
+      .option('--client-id <id>', 'client ID (option 61), in hex or as text:NAME', clientIdArgument)
+      .option('--relay <address>', 'address of the relay agent', ipv4Argument)
+      .option('--circuit <id>', 'relay circuit ID (option 82.1), as text or hex:...', relayIdArgument)
+      .option('--remote <id>', 'relay remote ID (option 82.2)', relayIdArgument)
+      .addOption(new Option('--arch <firmware>', 'show the boot file for this firmware only (default: all)').choices(firmwares))
+      .option('--json', 'output as JSON')
       .action((text: string, options: WhyOptions, command: Command) => {
         const why = explain(farmDirectory(command), text, options);
         if (options.json === true) console.log(JSON.stringify(why, undefined, 2));
@@ -52,13 +52,13 @@ export function dhcpCommand(): Command {
   );
 }
 
-function explain(directory: string, text: string, { uuid, clientId, relay, circuit, remote, arch }: WhyOptions): DhcpWhy {
+function explain(directory: string, text: string, { uuid, clientId, relay, circuit, remote, arch }: WhyOptions): DhcpExplanation {
   const farm = loadFarm(directory);
   const images = new Images(directory, []);
   const actions = readActions(directory);
-  const cards = new LastCards(readObserved(directory).machines);
-  const cardInUse = (node: Node) => cards.inUse(node);
-  const question: DhcpQuestion = {
+  const nics = new LastNics(readObserved(directory).machines);
+  const nicInUse = (node: Node) => nics.inUse(node);
+  const request: DhcpQuery = {
     mac: mac(text),
     uuid,
     clientId,
@@ -70,24 +70,24 @@ function explain(directory: string, text: string, { uuid, clientId, relay, circu
   const plan = (node: Node): BootPlan | undefined =>
     bootPlan(farm, node, {
       images,
-      cardInUse,
+      nicInUse,
       kernelArgs: [],
-      ordered: (node) => actionNow(actions.get(identityText(node)) ?? nothingOrdered, Date.now()),
+      ordered: (node) => actionNow(actions.get(identityText(node)) ?? noRequestedActions, Date.now()),
       packedRoot: ({ name, version }) => images.packedRoot(`${name}/${version}`),
     });
   const leases = copyLeases(join(stateDirectory(directory), leasesFile), Date.now());
   const registry = indexFarm(farm);
-  // The running server alone knows if registering is still open; its log says when that ended.
-  const questions = dhcpQuestions({ published: { ...registry, farm } }, plan, () => ({ reason: 'registering', detail: '' }), cardInUse);
-  return explainDhcp({ farm, registry, questions, plan, leases }, question);
+  // Only the running server knows whether registration is still open, so assume it is.
+  const questions = createDhcpCallbacks({ published: { ...registry, farm } }, plan, () => ({ reason: 'registering', detail: '' }), nicInUse);
+  return explainDhcp({ farm, registry, callbacks: questions, plan, leases }, request);
 }
 
-function whyText({ verdict, node, steps, options, boot }: DhcpWhy): string {
-  const heads: Record<DhcpWhy['verdict'], string> = {
+function whyText({ verdict, node, steps, options, boot }: DhcpExplanation): string {
+  const heads: Record<DhcpExplanation['verdict'], string> = {
     node: `It is ${node}.`,
-    lease: 'It is no node; it gets an address for a time.',
-    register: 'It is no node; farm serve makes it one when it boots from the network.',
-    silence: node === undefined ? 'It is no node, and gets no answer.' : `It is ${node}, and gets no answer there.`,
+    lease: 'It is not a node; it gets a dynamic lease.',
+    register: 'It is not a node; farm serve registers it when it boots from the network.',
+    silence: node === undefined ? 'It is not a node, and gets no answer.' : `It is ${node}, and gets no answer there.`,
   };
   const rows = [
     ...steps.map(({ about, says }) => [about, says]),

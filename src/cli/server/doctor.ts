@@ -1,4 +1,4 @@
-// farm doctor: looks for anything that would keep nodes from booting, before they try.
+// farm doctor: checks for problems that would prevent nodes from booting.
 import { Command } from 'commander';
 import { backupFindings } from '../../backup/last-backup.ts';
 import { batchFindings, batchFirewallFindings } from '../../batch/doctor.ts';
@@ -22,9 +22,9 @@ const marks = { ok: 'ok', warn: 'warn', bad: 'BAD' } as const;
 export function doctorCommand(): Command {
   return new Command('doctor')
     .description(
-      'look for what would keep nodes from booting: programs, cards, ports, other DHCP servers, firewall, images, space, key, clock; and whether the last backup is old',
+      'check for problems: programs, interfaces, ports, other DHCP servers, firewall, images, disk space, key, clock and backup age',
     )
-    .option('--json', 'for programs')
+    .option('--json', 'output as JSON')
     .action(async (options: { json?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
       const farm = loadFarm(directory);
@@ -47,8 +47,8 @@ export function doctorCommand(): Command {
       if (options.json === true) console.log(JSON.stringify(findings, undefined, 2));
       else {
         process.stdout.write(table(findings.map(({ check, state, says }) => [marks[state], check, says])));
-        const remedies = findings.flatMap(({ check, remedy }) => (remedy === undefined ? [] : [`  ${check}: ${remedy}\n`]));
-        if (remedies.length > 0) process.stdout.write(`\nto do:\n${remedies.join('')}`);
+        const hints = findings.flatMap(({ check, remedy }) => (remedy === undefined ? [] : [`  ${check}: ${remedy}\n`]));
+        if (hints.length > 0) process.stdout.write(`\nto do:\n${hints.join('')}`);
       }
       if (findings.some(({ state }) => state === 'bad')) process.exitCode = 1;
     });

@@ -1,46 +1,43 @@
-// The steps of `farm init` that change this machine, each after a question: the card's address, and the service.
+// Optional host setup in `farm init`: assigns the interface address and installs the service.
 import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError } from '../../base/errors.ts';
 import { cidrText, type Farm } from '../../farm/config/farm.ts';
 import { assignedAddresses, type LocalInterface } from '../../farm/edit/init-farm.ts';
-import { passingAddress, setLastingAddress } from '../../farm/host/lasting-address.ts';
-import { localCards } from '../../farm/host/local-cards.ts';
+import { temporaryAddressCommands, setPersistentAddress } from '../../farm/host/persistent-address.ts';
+import { localNics } from '../../farm/host/local-nics.ts';
 import { failureText } from '../failure-text.ts';
 import { installService } from './unit.ts';
 
-/** Looks for the new address, a tenth of a second apart: systemd-networkd sets it after its command has ended. */
-const looks = 200;
+/** Polled every 100 ms, because systemd-networkd assigns the address asynchronously. */
+const maxAddressPolls = 200;
 
-/**
- * Takes the steps that `agrees` says yes to, and returns the commands for the others. A step that fails is reported and sets the exit status; the farm is
- * made all the same.
- */
-export async function setUpServer(farm: Farm, agrees: (question: string) => Promise<boolean>): Promise<readonly string[]> {
+/** Runs the confirmed steps and returns commands for the rest. A failure is reported and sets the exit status, but the farm remains. */
+export async function setUpServer(farm: Farm, confirm: (question: string) => Promise<boolean>): Promise<readonly string[]> {
   const [network] = farm.networks;
   if (network === undefined) return [];
   const name = network.link.interface;
   const address = { address: network.server, prefix: network.subnet.prefix };
-  const card = (): LocalInterface | undefined => localCards(name).find((each) => each.name === name);
-  const isSet = (): boolean => card()?.addresses.some((each) => each.address === address.address) === true;
+  const findInterface = (): LocalInterface | undefined => localNics(name).find((each) => each.name === name);
+  const isSet = (): boolean => findInterface()?.addresses.some((each) => each.address === address.address) === true;
   const service = 'farm unit --install';
-  const found = card();
+  const found = findInterface();
   if (!isSet()) {
-    // A card that has another address is in use, and may be the one by which somebody is logged in.
+    // An interface with another address is in use, possibly by a login session.
     const isFree = found !== undefined && assignedAddresses(found).length === 0 && !found.hasDefaultRoute;
-    const isGiven =
+    const isAssigned =
       isFree &&
-      (await agrees(`Give ${name} the address ${cidrText(address)}, now and at every boot?`)) &&
+      (await confirm(`Give ${name} the address ${cidrText(address)}, now and at every boot?`)) &&
       (await succeeds(async () => {
-        const place = await setLastingAddress(name, address);
-        for (let look = 0; look < looks && !isSet(); look++) await delay(100);
-        if (!isSet()) throw new FarmError('address.unset', `the address is kept, but ${name} does not have it yet`, 'look at the cable and the switch');
+        const place = await setPersistentAddress(name, address);
+        for (let poll = 0; poll < maxAddressPolls && !isSet(); poll++) await delay(100);
+        if (!isSet()) throw new FarmError('address.unset', `the address is configured, but ${name} does not have it yet`, 'check the cable and the switch');
         console.log(place);
       }));
-    if (!isGiven) return [`${passingAddress(name, address)}   # and in this machine's network settings, to last`, service];
+    if (!isAssigned) return [`${temporaryAddressCommands(name, address)}   # also add it to this machine's network settings to make it permanent`, service];
   }
-  // A second DHCP server would disturb everybody in the network that leads to the internet.
+  // A second DHCP server would disrupt the uplink network.
   if (found?.hasDefaultRoute === true) return ['farm doctor   # finds the other DHCP server of this network', service];
-  const isServed = (await agrees('Start the server, now and at every boot?')) && (await succeeds(() => installService(farm)));
+  const isServed = (await confirm('Start the server, now and at every boot?')) && (await succeeds(() => installService(farm)));
   return isServed ? [] : [service];
 }
 

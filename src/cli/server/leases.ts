@@ -1,16 +1,16 @@
-// farm leases: lists every dynamic address: leased, free again, or withheld because somebody else uses it.
+// farm leases: lists dynamic addresses that are leased, released, expired or in conflict.
 import { join } from 'node:path';
 import { Command } from 'commander';
 import type { LeaseView } from '../../dhcp/leases/lease-pool.ts';
 import { leasesFile, readLeases } from '../../dhcp/leases/lease-store.ts';
 import { stateDirectory } from '../../farm/config/directory.ts';
 import { farmDirectory } from '../options.ts';
-import { spanText, table } from '../text.ts';
+import { formatDuration, table } from '../text.ts';
 
 export function leasesCommand(): Command {
   return new Command('leases')
-    .description('show the dynamic addresses: who has them, and for how long')
-    .option('--json', 'for programs')
+    .description('list dynamic DHCP leases')
+    .option('--json', 'output as JSON')
     .action((options: { json?: boolean }, command: Command) => {
       const now = Date.now();
       const leases = readLeases(join(stateDirectory(farmDirectory(command)), leasesFile), now);
@@ -19,13 +19,12 @@ export function leasesCommand(): Command {
     });
 }
 
-/** Returns a lease for programs: times are milliseconds since 1970, and `end` is null for a lease without end. */
+/** JSON form of a lease. Times are epoch milliseconds; `end` is null for an infinite lease. */
 function leaseRecord({ address, network, state, mac, key, hostName, since, until }: LeaseView): Readonly<Record<string, unknown>> {
   const start = since === undefined ? undefined : Math.round(since);
   return { address, network, state, mac, clientId: key, hostName, start, end: Number.isFinite(until) ? Math.round(until) : null };
 }
 
-/** Writes the table for people. */
 export function leasesText(leases: readonly LeaseView[], now: number): string {
   if (leases.length === 0) return 'No dynamic leases. Machines that are not in farm.yaml get some where a network has `dynamic` and `unknown: lease`.\n';
   const rows = leases.map((lease) => [
@@ -34,23 +33,23 @@ export function leasesText(leases: readonly LeaseView[], now: number): string {
     lease.state,
     lease.mac ?? lease.key ?? '',
     lease.hostName ?? '',
-    lease.since === undefined ? '' : `${spanText(now - lease.since)} ago`,
-    ending(lease, now),
+    lease.since === undefined ? '' : `${formatDuration(now - lease.since)} ago`,
+    expiryText(lease, now),
   ]);
   return table([['ADDRESS', 'NETWORK', 'STATE', 'CLIENT', 'HOST NAME', 'START', 'END'], ...rows]);
 }
 
-function ending({ state, until }: LeaseView, now: number): string {
+function expiryText({ state, until }: LeaseView, now: number): string {
   if (until === Number.POSITIVE_INFINITY) return 'never';
   switch (state) {
     case 'leased':
-      return `in ${spanText(until - now)}`;
+      return `in ${formatDuration(until - now)}`;
     case 'expired':
     case 'released':
-      return `${state} ${spanText(now - until)} ago`;
+      return `${state} ${formatDuration(now - until)} ago`;
     case 'declined':
     case 'answers':
     case 'elsewhere':
-      return `not given for ${spanText(until - now)}`;
+      return `not given for ${formatDuration(until - now)}`;
   }
 }

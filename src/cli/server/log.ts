@@ -3,11 +3,11 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { Command } from 'commander';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
+import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { linesAbout } from '../../farm/machines/log-lines.ts';
-import { type ExcludeOption, nodesArgument, someOrAll, withExclude } from '../node-sets.ts';
+import { type ExcludeOption, nodesArgument, chosenOrAllNodes, withExclude } from '../node-sets.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 
 interface LogOptions extends ExcludeOption {
@@ -17,37 +17,37 @@ interface LogOptions extends ExcludeOption {
   readonly follow?: boolean;
 }
 
-/** Newest lines of the journal that are searched with --follow when only the lines of some nodes are wanted. */
-const searched = 10_000;
+/** Recent journal lines searched when --follow filters by node. */
+const followBacklogLines = 10_000;
 
 export function logCommand(): Command {
-  return withExclude(new Command('log').description('show what farm serve has logged, of all or of some nodes').argument('[nodes...]', nodesArgument))
-    .option('-f, --follow', 'go on with what is logged from now')
-    .option('-n, --lines <number>', 'the newest lines', numberArgument(1, 1_000_000), 100)
-    .option('--since <time>', 'not older than this, as journalctl reads it: "1 hour ago", 10:30')
-    .option('--unit <name>', 'the systemd unit that runs farm serve', 'farm')
+  return withExclude(new Command('log').description('show the server log, optionally filtered by node').argument('[nodes...]', nodesArgument))
+    .option('-f, --follow', 'keep printing new log lines')
+    .option('-n, --lines <number>', 'number of recent lines to show', numberArgument(1, 1_000_000), 100)
+    .option('--since <time>', 'show entries since this time, in journalctl syntax: "1 hour ago", 10:30')
+    .option('--unit <name>', 'systemd unit that runs farm serve', 'farm')
     .action(async (sets: string[], options: LogOptions, command: Command) => {
       const farm = loadFarm(farmDirectory(command));
-      const isWanted = sets.length === 0 && options.exclude.length === 0 ? undefined : linesAbout(someOrAll(options, sets)(farm));
-      await needUnit(options.unit);
+      const isWanted = sets.length === 0 && options.exclude.length === 0 ? undefined : linesAbout(chosenOrAllNodes(options, sets)(farm));
+      await requireUnit(options.unit);
       await showJournal(options, isWanted);
     });
 }
 
-/** Throws `log.nowhere` if no such unit is installed: no journal has the server's log then. */
-async function needUnit(unit: string): Promise<void> {
-  const remedy = 'install it with: farm unit --help; a server that was started by hand logs to where it was started';
+/** Throws `log.nowhere` if the unit is not installed. */
+async function requireUnit(unit: string): Promise<void> {
+  const hint = 'install it with: farm unit --help; a server that was started by hand logs to where it was started';
   let state: string;
   try {
     state = (await run('systemctl', ['show', '--property=LoadState', '--value', '--', unit])).toString().trim();
   } catch (error) {
-    throw new FarmError('log.nowhere', `systemd cannot be asked for the unit ${unit}: ${sentence(error)}`, remedy, error);
+    throw new FarmError('log.nowhere', `systemd cannot be asked for the unit ${unit}: ${errorMessage(error)}`, hint, error);
   }
-  if (state !== 'loaded') throw new FarmError('log.nowhere', `systemd has no unit ${unit} (${state})`, remedy);
+  if (state !== 'loaded') throw new FarmError('log.nowhere', `systemd has no unit ${unit} (${state})`, hint);
 }
 
 async function showJournal({ unit, lines, since, follow }: LogOptions, isWanted: ((line: string) => boolean) | undefined): Promise<void> {
-  const limit = isWanted === undefined ? [`--lines=${lines}`] : follow === true ? [`--lines=${searched}`] : [];
+  const limit = isWanted === undefined ? [`--lines=${lines}`] : follow === true ? [`--lines=${followBacklogLines}`] : [];
   const args = ['--no-pager', '--quiet', '--output=cat', `--unit=${unit}`, ...limit, ...(since === undefined ? [] : [`--since=${since}`])];
   const journal = spawn('journalctl', follow === true ? [...args, '--follow'] : args, { stdio: ['ignore', 'pipe', 'inherit'] });
   const closed = once(journal, 'close');
@@ -66,7 +66,7 @@ async function showJournal({ unit, lines, since, follow }: LogOptions, isWanted:
   if (code !== 0)
     throw new FarmError(
       'program.failed',
-      `journalctl ended with ${signal ?? code}`,
+      `journalctl exited with ${signal ?? code}`,
       'may this user read the journal? run as root, or join the group systemd-journal',
     );
 }

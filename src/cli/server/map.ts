@@ -1,11 +1,11 @@
 // farm map: prints the farm's openmosix.map, checks a map, or converts one.
 import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
-import { FarmError, sentence } from '../../base/errors.ts';
+import { FarmError, errorMessage } from '../../base/errors.ts';
 import type { MapWarning } from '../../cluster/map/map-entry.ts';
 import { importMap } from '../../cluster/map/map-import.ts';
 import { loadFarm } from '../../farm/config/config.ts';
-import { checkMap, farmMap, mapInForce } from '../../farm/published/own-map.ts';
+import { checkMap, farmMap, effectiveMap } from '../../farm/published/own-map.ts';
 import { farmDirectory } from '../options.ts';
 
 interface MapOptions {
@@ -17,9 +17,9 @@ interface MapOptions {
 export function mapCommand(): Command {
   return new Command('map')
     .description('print the openmosix.map that all nodes share')
-    .option('--registry', 'print what farm.yaml gives, whatever the overlays have')
-    .option('--check <file>', 'compare a map with farm.yaml; 1 if they disagree')
-    .option('--import <file>', 'print a map of MOSIX2 or openMosix as an openmosix.map')
+    .option('--registry', 'generate the map from farm.yaml, ignoring overlays')
+    .option('--check <file>', 'compare a map with farm.yaml; exit with 1 if they differ')
+    .option('--import <file>', 'convert a MOSIX2 or openMosix map to openmosix.map format')
     .action((options: MapOptions, command: Command) => {
       if (options.import !== undefined) {
         const { text, warnings } = importMap(read(options.import), options.import);
@@ -35,7 +35,7 @@ export function mapCommand(): Command {
         if (warnings.length > 0) process.exitCode = 1;
         return;
       }
-      const { text, file, warnings } = mapInForce(farm, directory);
+      const { text, file, warnings } = effectiveMap(farm, directory);
       if (file !== undefined && options.registry !== true) warn(warnings, file);
       process.stdout.write(options.registry === true ? farmMap(farm) : text);
     });
@@ -45,7 +45,7 @@ function read(path: string): string {
   try {
     return readFileSync(path === '-' ? 0 : path, 'utf8');
   } catch (error) {
-    throw new FarmError('map.missing', `${path} cannot be read: ${sentence(error)}`, undefined, error);
+    throw new FarmError('map.missing', `${path} cannot be read: ${errorMessage(error)}`, undefined, error);
   }
 }
 

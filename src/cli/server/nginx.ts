@@ -9,28 +9,28 @@ import { loadFarm } from '../../farm/config/config.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { readKey } from '../../farm/edit/key-file.ts';
-import { makeOwnCertificate } from '../../server/own-certificate.ts';
-import { anybody, firstClosed } from '../closed-directory.ts';
+import { ensureSelfSignedCertificate } from '../../server/own-certificate.ts';
+import { unprivilegedUser, firstInaccessible } from '../path-access.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 
 export function nginxCommand(): Command {
   return new Command('nginx')
-    .description('print the configuration with which nginx serves the large files of images and passes the rest on to farm')
-    .option('--out <file>', 'write it there, readable by its owner only')
-    .option('--backend <port>', 'the port on 127.0.0.1 where farm serves HTTP', numberArgument(1, 65_535), 8080)
+    .description('generate an nginx configuration that serves large image files and proxies the rest to farm')
+    .option('--out <file>', 'write to this file, readable only by its owner')
+    .option('--backend <port>', "farm's HTTP port on 127.0.0.1", numberArgument(1, 65_535), 8080)
     .action(async (options: { out?: string; backend: number }, command: Command) => {
       const directory = resolve(farmDirectory(command));
       const farm = loadFarm(directory);
-      await makeOwnCertificate(farm, Date.now(), openLog('pretty', process.stderr));
+      await ensureSelfSignedCertificate(farm, Date.now(), openLog('pretty', process.stderr));
       const text = configuration(farm, directory, options.backend);
       if (options.out === undefined) {
         process.stdout.write(text);
         return;
       }
-      const beside = `${options.out}.new`;
-      writeFileSync(beside, text, { mode: 0o600 });
-      renameSync(beside, options.out);
-      for (const line of remarks(directory, options.out, options.backend)) console.log(line);
+      const tempPath = `${options.out}.new`;
+      writeFileSync(tempPath, text, { mode: 0o600 });
+      renameSync(tempPath, options.out);
+      for (const line of nextSteps(directory, options.out, options.backend)) console.log(line);
     });
 }
 
@@ -48,9 +48,8 @@ function configuration(farm: Farm, directory: string, backend: number): string {
   });
 }
 
-/** Returns the lines that tell the user what to do next. */
-function remarks(directory: string, out: string, backend: number): readonly string[] {
-  const closed = firstClosed(imagesDirectory(directory), anybody);
+function nextSteps(directory: string, out: string, backend: number): readonly string[] {
+  const closed = firstInaccessible(imagesDirectory(directory), unprivilegedUser);
   return [
     ...(closed === undefined ? [] : [`nginx's own user may not enter ${closed}, so farm would have to serve everything: chmod o+x ${closed}`]),
     `${out} is written. It has a secret in it: only root may read it.`,

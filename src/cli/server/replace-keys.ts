@@ -4,7 +4,7 @@ import { FarmError } from '../../base/errors.ts';
 import { replaceKey } from '../../farm/edit/key-file.ts';
 import { lockServer } from '../../farm/roots/server-lock.ts';
 import { farmDirectory } from '../options.ts';
-import { isConfirmed } from '../question.ts';
+import { promptYesNo } from '../prompt.ts';
 
 const consequence = 'nodes that still run lose their root, and have to be reset';
 
@@ -16,8 +16,8 @@ const nextSteps = `The cluster's key, the munge key and the ssh host keys are re
 
 export function replaceKeysCommand(): Command {
   return new Command('replace-keys')
-    .description("replace the cluster's key and the nodes' ssh host keys, while server and nodes are off")
-    .option('--yes', 'do not ask')
+    .description('replace the cluster key and ssh host keys (server and nodes must be stopped)')
+    .option('--yes', 'do not prompt for confirmation')
     .action(async ({ yes }: { yes?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
       const lock = await lockServer(directory, 'the keys are being replaced', { now: Date.now });
@@ -37,5 +37,5 @@ export function replaceKeysCommand(): Command {
 
 function confirm(): Promise<boolean> {
   if (!process.stdin.isTTY) throw new FarmError('usage', `with new keys, ${consequence}`, 'shut them down, and confirm with --yes');
-  return isConfirmed(`With new keys, ${consequence}. Replace the keys?`, process.stderr);
+  return promptYesNo(`With new keys, ${consequence}. Replace the keys?`, process.stderr);
 }

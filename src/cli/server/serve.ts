@@ -1,16 +1,16 @@
 // farm serve: runs all services in the foreground until a signal ends it.
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { systemClock } from '../../base/clock.ts';
-import { sentence } from '../../base/errors.ts';
+import { errorMessage } from '../../base/errors.ts';
 import { type LogFormat, openLog } from '../../base/log.ts';
-import { keepPassed, passedSockets, untakenSockets } from '../../base/network/passed-sockets.ts';
+import { registerPassedSockets, passedSockets, unclaimedSockets } from '../../base/network/passed-sockets.ts';
 import { notifyReady } from '../../base/notify.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { openPage } from '../../page/page.ts';
 import { RecentLog } from '../../page/recent-log.ts';
 import { startFarmServer } from '../../server/server.ts';
 import { type ServiceName, serviceNames } from '../../server/services.ts';
-import { startBatchBeside } from '../batch/beside-server.ts';
+import { spawnBatchServer } from '../batch/batch-process.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 import { builtinOverlay, commandPath, pageDirectory, scriptTemplate } from '../package.ts';
 import { programFiles } from '../program-files.ts';
@@ -27,17 +27,17 @@ interface ServeOptions {
 export function serveCommand(): Command {
   return new Command('serve')
     .description('serve DHCP/BOOTP, TFTP, HTTP and NFS in the foreground')
-    .addOption(new Option('--only <services>', `a comma-separated choice of ${serviceNames.join(', ')}`).argParser(services).default(serviceNames, 'all'))
-    .addOption(new Option('--log-format <format>', 'for people or for programs').choices(['pretty', 'json']).default('pretty'))
-    .option('--kernel-args <args>', "added to every node's kernel command line")
-    .option('--behind-nginx <port>', 'serve HTTP on this port of 127.0.0.1 for the nginx of: farm nginx', numberArgument(1, 65_535))
-    .option('--no-batch', 'leave the queue of `batch` to another process: farm batch serve')
-    .option('-v, --verbose', 'log more')
+    .addOption(new Option('--only <services>', `run only these services, comma-separated: ${serviceNames.join(', ')}`).argParser(parseServices).default(serviceNames, 'all'))
+    .addOption(new Option('--log-format <format>', 'log output format').choices(['pretty', 'json']).default('pretty'))
+    .option('--kernel-args <args>', "append to every node's kernel command line")
+    .option('--behind-nginx <port>', 'serve HTTP on this port of 127.0.0.1, behind nginx (see farm nginx)', numberArgument(1, 65_535))
+    .option('--no-batch', 'do not start the batch queue; run farm batch serve separately')
+    .option('-v, --verbose', 'enable debug logging')
     .action(async (options: ServeOptions, command: Command) => {
       const recentLog = new RecentLog();
-      const log = recentLog.beside(openLog(options.logFormat, process.stdout, options.verbose === true ? 'debug' : 'info'));
-      keepPassed(passedSockets(process.env, process.pid));
-      // These variables are meant for this process alone; programs that it starts must not see them.
+      const log = recentLog.tee(openLog(options.logFormat, process.stdout, options.verbose === true ? 'debug' : 'info'));
+      registerPassedSockets(passedSockets(process.env, process.pid));
+      // Child processes must not inherit these variables.
       const { NOTIFY_SOCKET, PATH } = process.env;
       for (const name of ['LISTEN_PID', 'LISTEN_FDS', 'LISTEN_FDNAMES', 'NOTIFY_SOCKET']) delete process.env[name];
       const directory = farmDirectory(command);
@@ -54,23 +54,23 @@ export function serveCommand(): Command {
         log,
         clock: systemClock,
       });
-      const end = endingSignal();
-      const untaken = untakenSockets();
-      if (untaken.length > 0) log('warn', 'serve.sockets-untaken', { sockets: untaken, remedy: 'make the units anew: farm unit --sockets' });
+      const end = waitForShutdownSignal();
+      const unclaimed = unclaimedSockets();
+      if (unclaimed.length > 0) log('warn', 'serve.sockets-untaken', { sockets: unclaimed, remedy: 'regenerate the units: farm unit --sockets' });
       log('info', 'serve.ready', { sockets: server.sockets, pid: process.pid });
       await notifyReady({ NOTIFY_SOCKET, PATH }, `ready, on ${server.sockets.length} sockets`).catch(async (error: unknown) => {
-        await server.close(); // else it would serve on, and hear no signal
+        await server.close(); // otherwise it would keep serving and ignore signals
         throw error;
       });
       const logOptions = ['--log-format', options.logFormat, ...(options.verbose === true ? ['--verbose'] : [])];
-      const endQueue = hasQueue ? startBatchBeside(directory, logOptions, log) : undefined;
+      const stopQueue = hasQueue ? spawnBatchServer(directory, logOptions, log) : undefined;
       const signal = await end;
       log('info', 'serve.ending', { signal });
       try {
-        await endQueue?.();
+        await stopQueue?.();
         await server.close();
       } catch (error) {
-        log('error', 'serve.ended', { error: sentence(error) });
+        log('error', 'serve.ended', { error: errorMessage(error) });
         process.exitCode = 2;
         return;
       }
@@ -78,7 +78,7 @@ export function serveCommand(): Command {
     });
 }
 
-function services(text: string): readonly ServiceName[] {
+function parseServices(text: string): readonly ServiceName[] {
   return text.split(',').map((word) => {
     const name = serviceNames.find((candidate) => candidate === word.trim());
     if (name === undefined) throw new InvalidArgumentError(`Services are ${serviceNames.join(', ')}.`);
@@ -87,7 +87,7 @@ function services(text: string): readonly ServiceName[] {
 }
 
 /** Settles at the first SIGTERM or SIGINT. A second signal ends the process at once. */
-function endingSignal(): Promise<NodeJS.Signals> {
+function waitForShutdownSignal(): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) {
       process.on(signal, () => {

@@ -1,4 +1,4 @@
-// farm unit: prints, writes or installs the systemd service of this farm, its socket units if wanted, or the timer of its backups.
+// farm unit: generates or installs the systemd service, socket units and backup timer.
 import { mkdirSync, readFileSync, realpathSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
@@ -11,7 +11,7 @@ import { backupUnits } from '../../farm/systemd/backup-units.ts';
 import { socketUnits, type UnitFile } from '../../farm/systemd/socket-units.ts';
 import { unitText } from '../../farm/systemd/unit.ts';
 import { installUnits, unitsDirectory } from '../../farm/systemd/unit-install.ts';
-import { firstClosed, passer } from '../closed-directory.ts';
+import { firstInaccessible, lookUpUserIds } from '../path-access.ts';
 import { farmDirectory } from '../options.ts';
 import { commandPath } from '../package.ts';
 
@@ -25,15 +25,15 @@ interface UnitOptions {
 
 export function unitCommand(): Command {
   return new Command('unit')
-    .description('print a systemd service for this farm, or install and start it')
-    .option('--user <name>', 'run as this user, who owns the farm directory, with the capabilities that are needed', userArgument)
-    .option('--sockets', 'also socket units: systemd opens the ports, and the server runs as a user without that right (default: farm)')
-    .addOption(new Option('--backup', 'instead a timer that makes a backup each day, and its service').conflicts(['user', 'sockets']))
-    .option('--out <dir>', 'write the units there, such as /etc/systemd/system, instead of printing them')
-    .option('--install', `write the units into ${unitsDirectory}, enable them and start them`)
+    .description('print or install the systemd service for this farm')
+    .option('--user <name>', 'run as this user with the required capabilities; the user must own the farm directory', userArgument)
+    .option('--sockets', 'add socket units, so systemd binds the ports and the server runs unprivileged (default user: farm)')
+    .addOption(new Option('--backup', 'generate a daily backup timer and service instead').conflicts(['user', 'sockets']))
+    .option('--out <dir>', 'write the units to this directory, e.g. /etc/systemd/system')
+    .option('--install', `install the units in ${unitsDirectory}, then enable and start them`)
     .action(async (options: UnitOptions, command: Command) => {
       const farm = loadFarm(realpathSync(farmDirectory(command)));
-      const program = ownProgram();
+      const program = farmCommandLine();
       const units = options.backup === true ? backupUnits(farm, program) : serverUnits(farm, program, options);
       if (options.install === true) {
         await install(farm, units, options);
@@ -47,22 +47,22 @@ export function unitCommand(): Command {
     });
 }
 
-function ownProgram(): readonly string[] {
+function farmCommandLine(): readonly string[] {
   return [process.execPath, realpathSync(commandPath)];
 }
 
 /** Does what `farm unit --install` does. */
 export async function installService({ directory }: Farm): Promise<void> {
   const farm = loadFarm(realpathSync(directory));
-  await install(farm, serverUnits(farm, ownProgram(), {}), {});
+  await install(farm, serverUnits(farm, farmCommandLine(), {}), {});
 }
 
 /** Returns the service of `farm serve`, its socket units if wanted, and the service of its batch queue. Throws `unit.closed`, `unit.user`. */
 function serverUnits(farm: Farm, program: readonly string[], options: UnitOptions): readonly UnitFile[] {
   const sockets = options.sockets === true ? socketUnits(farm) : [];
   const user = options.user ?? (options.sockets === true ? 'farm' : undefined);
-  if (user !== undefined && options.install === true) refuseStranger(user, farm.directory);
-  if (user !== undefined) refuseClosed(user, program, farm.directory);
+  if (user !== undefined && options.install === true) assertUserOwnsFarm(user, farm.directory);
+  if (user !== undefined) assertUserHasAccess(user, program, farm.directory);
   const queue = farm.batch === undefined ? [] : [batchUnit(farm, program)];
   const hasShadowGroup = /^shadow:/m.test(readFileSync('/etc/group', 'utf8'));
   return [{ name: 'farm.service', text: unitText(farm, { program, user, hasShadowGroup, sockets: sockets.map(({ name }) => name) }) }, ...sockets, ...queue];
@@ -71,28 +71,28 @@ function serverUnits(farm: Farm, program: readonly string[], options: UnitOption
 async function install({ directory }: Farm, units: readonly UnitFile[], options: UnitOptions): Promise<void> {
   const { paths, started, without } = await installUnits(directory, units, options.out ?? unitsDirectory);
   for (const path of paths) console.log(path);
-  for (const { name, why } of without) process.stderr.write(`${name} did not start, and the farm goes on without it: ${why}\n`);
+  for (const { name, why } of without) process.stderr.write(`${name} did not start; continuing without it: ${why}\n`);
   console.log(`started, now and at every boot: ${started.join(', ')}`);
 }
 
 /** Refuses to install a service whose user does not exist, or does not own the farm. */
-function refuseStranger(user: string, farm: string): void {
-  const { uid } = passer(user);
-  const give = `in the farm's directory: chown ${user}: . && chown -R ${user}: farm.yaml images overlays state`;
-  if (uid === undefined) throw new FarmError('unit.user', `this machine has no user ${user}`, `useradd --system ${user}, and then ${give}`);
+function assertUserOwnsFarm(user: string, farm: string): void {
+  const { uid } = lookUpUserIds(user);
+  const chownHint = `in the farm's directory: chown ${user}: . && chown -R ${user}: farm.yaml images overlays state`;
+  if (uid === undefined) throw new FarmError('unit.user', `this machine has no user ${user}`, `useradd --system ${user}, and then ${chownHint}`);
   const foreign = [farm, stateDirectory(farm)].find((path) => uid !== 0 && statSync(path).uid !== uid);
-  if (foreign !== undefined) throw new FarmError('unit.user', `${foreign} does not belong to ${user}`, give);
+  if (foreign !== undefined) throw new FarmError('unit.user', `${foreign} does not belong to ${user}`, chownHint);
 }
 
-/** Refuses a service that this user could not start. The farm's directory itself may still be given to the user later. */
-function refuseClosed(user: string, program: readonly string[], farm: string): void {
-  const who = passer(user);
-  const ways: readonly (readonly [string, string])[] = [
-    ...program.map((path) => [path, 'install it for all, from sources in /opt, from what npm pack makes, or as the Debian package'] as const),
-    [dirname(farm), 'move the farm to where all may go, such as /srv'],
+/** Throws unless the user can reach the program and the farm's parent directory. The farm itself may be chowned later. */
+function assertUserHasAccess(user: string, program: readonly string[], farm: string): void {
+  const who = lookUpUserIds(user);
+  const requiredPaths: readonly (readonly [string, string])[] = [
+    ...program.map((path) => [path, 'install it system-wide: from source in /opt, from the npm pack tarball, or as the Debian package'] as const),
+    [dirname(farm), 'move the farm to a world-accessible directory, such as /srv'],
   ];
-  for (const [path, hint] of ways) {
-    const closed = firstClosed(path, who);
+  for (const [path, hint] of requiredPaths) {
+    const closed = firstInaccessible(path, who);
     if (closed !== undefined) throw new FarmError('unit.closed', `${user} may not enter ${closed}, and so not reach ${path}`, hint);
   }
 }

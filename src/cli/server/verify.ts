@@ -1,4 +1,4 @@
-// farm verify: reads back all backups, and names what is damaged.
+// farm verify: checks the integrity of all backups.
 import { Command } from 'commander';
 import { repositoryOf } from '../../backup/repository.ts';
 import { timeText } from '../../backup/restore.ts';
@@ -12,9 +12,9 @@ import { printable } from '../text.ts';
 
 export function verifyCommand(): Command {
   return new Command('verify')
-    .description('read back everything that is stored in the backups, and name what is damaged')
-    .option('--from <place>', 'where the backups are (default: `backup.to` in farm.yaml)')
-    .option('--json', 'for programs')
+    .description('read all backup data and report any damage')
+    .option('--from <place>', 'backup location (default: `backup.to` in farm.yaml)')
+    .option('--json', 'output as JSON')
     .action(async ({ from, json }: { from?: string; json?: boolean }, command: Command) => verifyBackups(farmDirectory(command), from, json === true));
 }
 
@@ -25,15 +25,15 @@ async function verifyBackups(directory: string, from: string | undefined, json: 
   try {
     const verdict = await verify(repository, progress.show, interrupts.signal);
     progress.close();
-    const isWell = verdict.complaints.length === 0;
-    if (!isWell) process.exitCode = 1;
+    const isIntact = verdict.complaints.length === 0;
+    if (!isIntact) process.exitCode = 1;
     if (json) console.log(JSON.stringify(verdict, undefined, 2));
-    else if (isWell) console.log(`Everything in ${repository.location} can be read.`);
+    else if (isIntact) console.log(`Everything in ${repository.location} can be read.`);
     else {
       console.log(`${repository.location} is damaged.`);
       if (verdict.files.length > 0) console.log(`These files have data in the damaged part:\n${verdict.files.map(fileText).join('')}`);
       console.log(`restic says:\n${verdict.complaints.map((line) => `  ${printable(line)}\n`).join('')}`);
-      console.log('to do: check the disk there, and begin anew elsewhere: farm backup --to DIR. All other files can still be restored from here.');
+      console.log('to do: check that disk, and start a new backup elsewhere: farm backup --to DIR. All other files can still be restored from here.');
     }
   } finally {
     progress.close();

@@ -1,9 +1,9 @@
-// Gets passwords in the way that the options say: typed without an echo, read from standard input, made, or none.
+// Obtains a password according to the options: prompted, read from stdin, generated or none.
 import { createInterface } from 'node:readline';
 import { Writable } from 'node:stream';
 import { type Command, Option } from 'commander';
 import { FarmError } from '../../base/errors.ts';
-import { makePassword, passwordFault } from '../../farm/users/passwords.ts';
+import { makePassword, passwordProblem } from '../../farm/users/passwords.ts';
 import type { Secret } from '../../farm/users/person.ts';
 
 export interface PasswordOptions {
@@ -13,46 +13,46 @@ export interface PasswordOptions {
   readonly dryRun?: boolean;
 }
 
-export interface Chosen {
+export interface ChosenPassword {
   readonly secret: Secret;
-  /** The password, if farm has made it and so has to tell it. */
+  /** The generated password, which must be shown to the user. */
   readonly made?: string;
 }
 
 export function withPasswordOptions(command: Command): Command {
   return command
-    .addOption(new Option('--make-password', 'make a password and print it once, instead of asking for one').conflicts('password'))
-    .option('--no-password', 'no password is right: only ssh keys log in');
+    .addOption(new Option('--make-password', 'generate a password and print it once instead of prompting').conflicts('password'))
+    .option('--no-password', 'disable password login; allow ssh keys only');
 }
 
-/** A dry run asks nobody, and tells no password: the one whose hash it shows is thrown away. Throws `password.invalid`. */
-export async function choosePassword(login: string, { password, makePassword: isMade, dryRun }: PasswordOptions): Promise<Chosen> {
+/** A dry run does not prompt; it uses a throwaway password. Throws `password.invalid`. */
+export async function choosePassword(login: string, { password, makePassword: generate, dryRun }: PasswordOptions): Promise<ChosenPassword> {
   if (!password) return { secret: { kind: 'none' } };
-  if (isMade !== true && dryRun !== true) return { secret: { kind: 'plain', text: await typedPassword(login) } };
+  if (generate !== true && dryRun !== true) return { secret: { kind: 'plain', text: await promptPassword(login) } };
   const text = makePassword();
   return { secret: { kind: 'plain', text }, ...(dryRun !== true && { made: text }) };
 }
 
-const otherWays = 'type it at a terminal, give it as a line on standard input, or say --make-password or --no-password; nothing was changed';
+const passwordHint = 'type it at a terminal, pass it on standard input, or use --make-password or --no-password; nothing was changed';
 
 /** Asks twice at a terminal; reads the first line of any other input. */
-async function typedPassword(login: string): Promise<string> {
+async function promptPassword(login: string): Promise<string> {
   const terminal = process.stdin.isTTY === true;
   // readline switches the terminal's echo off and echoes by itself, into this stream.
-  const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
-  const input = createInterface({ input: process.stdin, output: nowhere, terminal, historySize: 0 });
+  const nullOutput = new Writable({ write: (_chunk, _encoding, done) => done() });
+  const input = createInterface({ input: process.stdin, output: nullOutput, terminal, historySize: 0 });
   const lines = input[Symbol.asyncIterator]();
   const ask = async (question: string): Promise<string> => {
     if (terminal) process.stderr.write(question);
     const { done, value } = await lines.next();
     if (terminal) process.stderr.write('\n');
-    if (done === true) throw new FarmError('password.invalid', 'no password was given', otherWays);
+    if (done === true) throw new FarmError('password.invalid', 'no password was given', passwordHint);
     return value;
   };
   try {
     const password = await ask(`Password for ${login}: `);
-    const fault = passwordFault(password);
-    if (fault !== undefined) throw new FarmError('password.invalid', fault, otherWays);
+    const problem = passwordProblem(password);
+    if (problem !== undefined) throw new FarmError('password.invalid', problem, passwordHint);
     if (terminal && (await ask('Once more: ')) !== password)
       throw new FarmError('password.invalid', 'the two passwords differ', 'try again; nothing was changed');
     return password;

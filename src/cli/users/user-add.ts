@@ -1,17 +1,17 @@
-// farm user add and import: make users of one person, or of the people of a list.
+// farm user add and import.
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { Command, Option } from 'commander';
 import { listText } from '../../farm/import/list-text.ts';
 import { addUsers } from '../../farm/users/add-users.ts';
-import { type PeopleFormat, peopleFormats, readPeople } from '../../farm/users/lists.ts';
+import { type UserListFormat, userListFormats, readUserList } from '../../farm/users/lists.ts';
 import type { NamedText } from '../../farm/users/passwd-list.ts';
 import type { Person } from '../../farm/users/person.ts';
-import { dryRunOption, printDifference } from '../dry-run.ts';
+import { dryRunOption, printConfigDiff } from '../dry-run.ts';
 import { farmDirectory } from '../options.ts';
-import { warnOfFaults } from '../overlay-faults.ts';
+import { warnOfOverlayErrors } from '../overlay-warnings.ts';
 import { choosePassword, type PasswordOptions, withPasswordOptions } from './password-choice.ts';
-import { jsonOption, printJson, printSlips, tell, tellNextSteps, userJson, userLines, usersNamed } from './told-users.ts';
+import { jsonOption, printJson, printSlips, printNotice, printNextSteps, userJson, userLines, usersNamed } from './user-output.ts';
 
 interface CommonOptions extends PasswordOptions {
   readonly groups?: readonly string[];
@@ -24,22 +24,22 @@ interface AddOptions extends CommonOptions {
 }
 
 interface ImportOptions extends CommonOptions {
-  readonly format?: PeopleFormat;
+  readonly format?: UserListFormat;
   readonly shadow?: string;
 }
 
 const groupsOption = (): Option =>
-  new Option('--groups <names>', 'further groups, of farm.yaml or of the image: video,audio').argParser((text, earlier: readonly string[] = []) => [
+  new Option('--groups <names>', 'supplementary groups from farm.yaml or the image, e.g. video,audio').argParser((text, earlier: readonly string[] = []) => [
     ...earlier,
     ...text.split(','),
   ]);
 
 export function userAdd(): Command {
   const command = new Command('add')
-    .description('add a user, and ask for the password')
-    .argument('<login>', 'small letters, digits, dots, - and _')
-    .option('--full-name <name>', "the person's name")
-    .option('--uid <number>', "the user's number (default: the next above all that are in use)")
+    .description('add a user, prompting for the password')
+    .argument('<login>', 'login name: lowercase letters, digits, dots, - and _')
+    .option('--full-name <name>', "the user's full name")
+    .option('--uid <number>', 'user ID (default: one above the highest in use)')
     .addOption(groupsOption());
   return withPasswordOptions(command)
     .option(...dryRunOption)
@@ -52,18 +52,18 @@ export function userAdd(): Command {
 
 export function userImport(): Command {
   return new Command('import')
-    .description('add the people of a class list (CSV), a passwd file or LDIF, and print slips with new passwords')
-    .argument('<file>', '- for standard input')
-    .addOption(new Option('--format <format>', 'format of the file (default: recognised by its contents)').choices(peopleFormats))
-    .option('--shadow <file>', 'the shadow file of a passwd file: people keep their passwords')
+    .description('import users from a CSV class list, passwd file or LDIF, and print password slips')
+    .argument('<file>', 'file to import, or - for standard input')
+    .addOption(new Option('--format <format>', 'input format (default: autodetect)').choices(userListFormats))
+    .option('--shadow <file>', 'keep existing passwords from this shadow file')
     .addOption(groupsOption())
-    .option('--no-password', 'make no passwords for those who come without one')
+    .option('--no-password', 'do not generate passwords for users who have none')
     .option(...dryRunOption)
     .option(...jsonOption)
     .action(async (file: string, options: ImportOptions, command: Command) => {
       const { format, shadow, groups = [] } = options;
       const directory = farmDirectory(command);
-      const { people, notes } = readPeople(namedText(file), format, shadow === undefined ? undefined : namedText(shadow));
+      const { people, notes } = readUserList(namedText(file), format, shadow === undefined ? undefined : namedText(shadow));
       const grouped = people.map((person) => ({ ...person, groups: [...(person.groups ?? []), ...groups] }));
       await add(directory, grouped, { ...options, makePassword: true }, notes);
     });
@@ -96,13 +96,13 @@ async function add(directory: string, people: readonly Person[], options: Common
   const notes = [...listNotes, ...edited.notes];
   if (json) printJson({ added: users.map((user) => userJson(user, made.get(user.name))), known, notes });
   else {
-    for (const note of notes) tell(note);
+    for (const note of notes) printNotice(note);
     const unchanged = known.filter((name) => !edited.closed.has(name));
-    if (unchanged.length > 0) tell(`users already, and unchanged: ${unchanged.join(', ')}`);
-    if (dryRun) return printDifference(edited);
+    if (unchanged.length > 0) printNotice(`users already, and unchanged: ${unchanged.join(', ')}`);
+    if (dryRun) return printConfigDiff(edited);
     (made.size > 0 ? process.stderr : process.stdout).write(userLines(users));
     printSlips(farm, made);
-    tellNextSteps(farm, users);
+    printNextSteps(farm, users);
   }
-  if (!dryRun) warnOfFaults(directory, edited);
+  if (!dryRun) warnOfOverlayErrors(directory, edited);
 }

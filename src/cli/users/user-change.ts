@@ -1,4 +1,4 @@
-// farm user list, passwd and remove: show and change the users that a farm has.
+// farm user list, passwd and remove.
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import type { UserAccount } from '../../farm/config/accounts.ts';
@@ -8,11 +8,11 @@ import { editConfig } from '../../farm/edit/edit-config.ts';
 import { removeUsers, setPasswords } from '../../farm/edit/users-text.ts';
 import { hashOf } from '../../farm/users/add-users.ts';
 import { sharedHomes } from '../../farm/users/homes.ts';
-import { dryRunOption, printDifference } from '../dry-run.ts';
+import { dryRunOption, printConfigDiff } from '../dry-run.ts';
 import { farmDirectory } from '../options.ts';
 import { printable, table } from '../text.ts';
 import { choosePassword, type PasswordOptions, withPasswordOptions } from './password-choice.ts';
-import { jsonOption, printJson, printSlips, tell, userJson, usersNamed } from './told-users.ts';
+import { jsonOption, printJson, printSlips, printNotice, userJson, usersNamed } from './user-output.ts';
 
 interface ChangeOptions {
   readonly dryRun?: boolean;
@@ -21,7 +21,7 @@ interface ChangeOptions {
 
 export function userList(): Command {
   return new Command('list')
-    .description('list the users that nodes have')
+    .description('list users')
     .option(...jsonOption)
     .action(({ json }: ChangeOptions, command: Command) => {
       const written = loadFarm(farmDirectory(command));
@@ -29,7 +29,7 @@ export function userList(): Command {
       const from = (name: string): string => (own.has(name) ? 'farm.yaml' : 'server');
       const { users } = withAccounts(written);
       if (json === true) return printJson(users.map((user) => ({ ...userJson(user), from: from(user.name) })));
-      if (users.length === 0) return tell('no users yet: farm user add LOGIN, or farm user import FILE');
+      if (users.length === 0) return printNotice('no users yet: farm user add LOGIN, or farm user import FILE');
       const rows = users.map(({ name, uid, password, locked, home, groups, fullName = '' }) =>
         [name, String(uid), locked === true ? 'locked' : password === undefined ? 'no' : 'yes', home, groups.join(',') || '-', from(name), fullName].map(
           printable,
@@ -40,32 +40,32 @@ export function userList(): Command {
 }
 
 export function userPasswd(): Command {
-  return withPasswordOptions(new Command('passwd').description('give users a new password').argument('<logins...>'))
+  return withPasswordOptions(new Command('passwd').description('change user passwords').argument('<logins...>'))
     .option(...dryRunOption)
     .option(...jsonOption)
     .action(async (given: readonly string[], options: ChangeOptions & PasswordOptions, command: Command) => {
       const logins = [...new Set(given)];
       if (logins.length > 1 && options.password && options.makePassword !== true) {
-        throw new FarmError('usage', 'a typed password is for one user', 'name one, or say --make-password for a slip each');
+        throw new FarmError('usage', 'a typed password is for one user', 'name one user, or use --make-password to generate one for each');
       }
       const directory = farmDirectory(command);
       const { hashes, made } = await newPasswords(directory, logins, options);
       const edited = await editConfig(directory, (text) => setPasswords(text, hashes), options.dryRun);
-      for (const user of usersNamed(edited.farm, logins)) tellIfClosed(user);
+      for (const user of usersNamed(edited.farm, logins)) warnIfDisabled(user);
       if (options.json === true) printJson(usersNamed(edited.farm, logins).map((user) => userJson(user, made.get(user.name))));
-      else if (options.dryRun === true) printDifference(edited);
+      else if (options.dryRun === true) printConfigDiff(edited);
       else if (made.size > 0) printSlips(edited.farm, made);
       else for (const login of logins) console.log(`${login}: ${options.password ? 'new password' : 'no password'}`);
     });
 }
 
-/** A new password does not open a closed account. */
-function tellIfClosed({ name, locked, expires }: UserAccount): void {
-  if (locked === true) tell(`${name} cannot log in until you remove \`locked: true\` in farm.yaml`);
-  else if (expires !== undefined && Date.parse(expires) <= Date.now()) tell(`${name} cannot log in until you change \`expires\` in farm.yaml`);
+/** A new password does not enable a locked or expired account. */
+function warnIfDisabled({ name, locked, expires }: UserAccount): void {
+  if (locked === true) printNotice(`${name} cannot log in until you remove \`locked: true\` in farm.yaml`);
+  else if (expires !== undefined && Date.parse(expires) <= Date.now()) printNotice(`${name} cannot log in until you change \`expires\` in farm.yaml`);
 }
 
-/** The new hashes by login, and the passwords that were made. */
+/** New hashes and generated passwords, by login. */
 interface NewPasswords {
   readonly hashes: ReadonlyMap<string, string | undefined>;
   readonly made: ReadonlyMap<string, string>;
@@ -73,7 +73,7 @@ interface NewPasswords {
 
 async function newPasswords(directory: string, logins: readonly string[], options: PasswordOptions): Promise<NewPasswords> {
   const hashes = new Map<string, string | undefined>(logins.map((login) => [login, undefined]));
-  // A wrong login is told before anybody has typed.
+  // Reject unknown logins before prompting.
   await editConfig(directory, (text) => setPasswords(text, hashes), true);
   const made = new Map<string, string>();
   for (const login of logins) {
@@ -86,7 +86,7 @@ async function newPasswords(directory: string, logins: readonly string[], option
 
 export function userRemove(): Command {
   return new Command('remove')
-    .description('take users out of the farm; their files stay')
+    .description('remove users, keeping their files')
     .argument('<logins...>')
     .option(...dryRunOption)
     .option(...jsonOption)
@@ -96,7 +96,7 @@ export function userRemove(): Command {
       const edited = await editConfig(directory, (text) => removeUsers(text, logins), dryRun);
       const users = usersNamed(before, logins);
       if (json === true) return printJson(users.map((user) => userJson(user)));
-      if (dryRun === true) return printDifference(edited);
+      if (dryRun === true) return printConfigDiff(edited);
       const shared = new Set(sharedHomes(before).map(({ user }) => user));
       for (const user of users) console.log(`${user.name}: removed; files stay in ${shared.has(user) ? `shared${user.home}` : `${user.home} of each node`}`);
     });

@@ -1,4 +1,4 @@
-// farm user usage: shows how much each user has in the shared paths, beside the quota.
+// farm user usage: shows each user's disk usage and quota in shared paths.
 import { statSync } from 'node:fs';
 import { Command } from 'commander';
 import { userQuotas } from '../../farm/config/accounts.ts';
@@ -8,7 +8,7 @@ import { withAccounts } from '../../farm/config/server-account-files.ts';
 import { countUsage } from '../../tree/disk/owner-usage.ts';
 import { farmDirectory } from '../options.ts';
 import { sizeText, table } from '../text.ts';
-import { jsonOption, printJson, tell } from './told-users.ts';
+import { jsonOption, printJson, printNotice } from './user-output.ts';
 
 interface Usage {
   readonly name: string;
@@ -19,7 +19,7 @@ interface Usage {
 
 export function userUsage(): Command {
   return new Command('usage')
-    .description('show how much each user has in the shared paths, the most first')
+    .description('show disk usage per user in shared paths, largest first')
     .option(...jsonOption)
     .action(async ({ json }: { readonly json?: boolean }, command: Command) => {
       const farm = withAccounts(loadFarm(farmDirectory(command)));
@@ -33,12 +33,12 @@ export function userUsage(): Command {
       }
       rows.sort((one, other) => other.bytes - one.bytes);
       if (json === true) return printJson(rows);
-      if (rows.length === 0) return tell('no user has files in a shared path');
+      if (rows.length === 0) return printNotice('no user has files in a shared path');
       process.stdout.write(table([['LOGIN', 'PATH', 'USED', 'QUOTA'], ...rows.map(cells)]));
     });
 }
 
-/** Returns true if no node has asked for the path yet. Throws if this user may not look. */
+/** Returns true if no node has used the path yet. Throws if access is denied. */
 function isMissing(directory: string): boolean {
   return statSync(directory, { throwIfNoEntry: false }) === undefined;
 }

@@ -1,11 +1,11 @@
-// farm user: the command that all commands about the people in farm.yaml belong to.
+// farm user: parent of the user commands.
 import { Command } from 'commander';
 import { userAdd, userImport } from './user-add.ts';
 import { userList, userPasswd, userRemove } from './user-change.ts';
 import { userUsage } from './user-usage.ts';
 
 export function userCommand(): Command {
-  const command = new Command('user').description('add, import, list and remove the people who may log in on nodes, and set their passwords');
+  const command = new Command('user').description('manage user accounts and passwords for the nodes');
   for (const part of [userAdd(), userImport(), userPasswd(), userList(), userUsage(), userRemove()]) command.addCommand(part);
   return command;
 }

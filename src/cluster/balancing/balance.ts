@@ -2,27 +2,27 @@
 // Each node runs these rules once a round about its own jobs, with the facts that gossip has brought. docs/reference/openmosix.md 5.3 (Kerrighed, Barak, Amir
 // et al.); docs/jobs/balancing.md for people, docs/decisions/balancing.md for the reasons.
 
-import { type Demand, type Machine, marginal, minus, plus, released, type Scale, scaleOf } from './cost.ts';
-import { isPassing, type Job, residencyOf } from './job.ts';
-import { moveTime } from './move-time.ts';
+import { type Demand, type Machine, marginalCost, removeDemand, addDemand, releasedCost, type CostScale, scaleOf } from './cost.ts';
+import { isTransientGuest, type Job, residencyOf } from './job.ts';
+import { estimateMigrationTime } from './migration-time.ts';
 import type { NodeView } from './node-view.ts';
-import type { Decision, Own, UnderWay } from './situation.ts';
-import { comesBack, open, pairs, type Situation, type Target, targetsOf } from './situation.ts';
-import { roomFor, shortage, usher } from './ushering.ts';
+import type { Decision, LocalNode, PendingMigrations } from './situation.ts';
+import { recentlyLeft, acceptsJob, busyPeers, type Situation, type Target, targetsOf } from './situation.ts';
+import { requiredMemory, memoryShortage, usher } from './ushering.ts';
 
-/** Factor by which a job counts more on the node that it would go to, so that jobs do not go back and forth (Kerrighed's 1.30). */
-export const stability = 1.3;
-/** Processors that a job wants more when it is away from its partner, in units of its traffic: messages take the place of calls, on both sides. */
+/** Extra weight of a job on the target node, to prevent oscillation (Kerrighed's 1.30). */
+export const stabilityFactor = 1.3;
+/** Extra CPU demand per unit of traffic when a job is away from its partner node: local calls become messages on both sides. */
 const remotePenalty = 1;
 
-/** Makes one decision: at most one new move in a round, and one move at a time for each pair of nodes. `now` is in milliseconds. */
-export function decide(own: Own, jobs: readonly Job[], views: readonly NodeView[], underWay: UnderWay, now: number): Decision {
+/** Starts at most one migration per round, and one at a time per node pair. `now` is in milliseconds. */
+export function decideMigration(own: LocalNode, jobs: readonly Job[], views: readonly NodeView[], underWay: PendingMigrations, now: number): Decision {
   const leaving = new Set(underWay.leaving.map(({ job }) => job));
   const here = jobs.filter(({ id }) => !leaving.has(id));
   const movable = here.filter((job) => job.cantMove.length === 0);
   if (movable.length === 0) return { kind: 'stay', why: 'no-job' };
   const targets = targetsOf(own, views, underWay, now);
-  const self = plus(ownMachine(own, here), sum(underWay.arriving));
+  const self = addDemand(ownMachine(own, here), sum(underWay.arriving));
   const scale = scaleOf(views.length + 1, [self, ...targets.map(({ machine }) => machine)]);
   const situation: Situation = { own, self, movable, targets, scale, underWay, now };
   const forced = bring(situation) ?? expel(situation);
@@ -32,162 +32,152 @@ export function decide(own: Own, jobs: readonly Job[], views: readonly NodeView[
   if (free.length === 0) return { kind: 'stay', why: 'no-job' };
   if (targets.length === 0) return { kind: 'stay', why: 'no-node' };
   const rest = { ...situation, movable: free };
-  // Moving jobs away because memory is short (memory ushering) comes first and alone: until that is over, moves for load would compete for the same network.
-  if (shortage(own, jobs, leaving) > 0) return usher(rest, shortage(own, jobs, leaving)) ?? { kind: 'stay', why: 'no-node' };
-  // No job leaves its home to make room for a guest that may soon go on itself.
-  const alone = movable.filter((job) => isPassing(job, own.id, now)).reduce((machine, job) => minus(machine, demandAt(job, own.id)), self);
+  // Memory ushering excludes load balancing, which would compete with it for the network.
+  if (memoryShortage(own, jobs, leaving) > 0) return usher(rest, memoryShortage(own, jobs, leaving)) ?? { kind: 'stay', why: 'no-node' };
+  // Do not displace a job from its home node for a guest that may soon leave.
+  const alone = movable.filter((job) => isTransientGuest(job, own.id, now)).reduce((machine, job) => removeDemand(machine, demandAt(job, own.id)), self);
   const guests = { ...rest, movable: free.filter(({ home }) => home !== own.id) };
   const atHome = { ...rest, self: alone, movable: free.filter(({ home }) => home === own.id) };
-  return clearForOwner(rest) ?? regret(rest) ?? lighten(guests) ?? lighten(atHome) ?? { kind: 'stay', why: 'settled' };
+  return clearForOwner(rest) ?? returnIoBoundGuest(rest) ?? reduceCost(guests) ?? reduceCost(atHome) ?? { kind: 'stay', why: 'settled' };
 }
 
-/** Returns false if the job has to stay because it has come only lately, or because of the flag lstay. */
-function mayMove(job: Job, own: Own, now: number): boolean {
+/** Returns false if the job arrived too recently or is held by lstay. */
+function mayMove(job: Job, own: LocalNode, now: number): boolean {
   if (own.flags.lstay && job.home === own.id) return false;
   return now - job.since >= residencyOf(job.moves);
 }
 
-/** Sends jobs home that their home has called back, whatever that costs; the deputy is there, so the home cannot refuse. */
+/** Sends recalled jobs home regardless of cost. The home node runs the deputy and cannot refuse. */
 function bring({ own, movable, underWay, now }: Situation): Decision | undefined {
-  const busy = pairs(underWay);
+  const busy = busyPeers(underWay);
   const job = movable.find(({ recalled, home }) => recalled && home !== own.id && !busy.has(home) && now >= (underWay.refused.get(home) ?? now));
   return job && { kind: 'move', job: job.id, to: job.home, reason: 'bring' };
 }
 
-/**
- * Sends guests to the node where they cost least, or home if no other node is known to take them. A locked job goes home: nobody has said that it may be
- * elsewhere.
- */
+/** Sends guests to the cheapest node, or home if there is none. Locked jobs always go home. */
 function expel(situation: Situation): Decision | undefined {
   const { own, movable, underWay, now } = situation;
   if (!own.flags.expel) return undefined;
-  const busy = pairs(underWay);
+  const busy = busyPeers(underWay);
   for (const job of movable.filter(({ home }) => home !== own.id)) {
-    const to = (job.locked ? undefined : cheapest(job, situation, 1)?.view.id) ?? job.home;
+    const to = (job.locked ? undefined : cheapestTarget(job, situation, 1)?.view.id) ?? job.home;
     if (!busy.has(to) && now >= (underWay.refused.get(to) ?? now)) return { kind: 'move', job: job.id, to, reason: 'expel' };
   }
   return undefined;
 }
 
-/** Sends guests away if the owner's own programs fill the processors: to a node where they are not worse off, or else home. */
+/** Evicts guests when the owner's programs use all CPUs: to a cheaper node, or else home. */
 function clearForOwner(situation: Situation): Decision | undefined {
   const { own, movable, targets, now } = situation;
   if (own.background < own.cpus) return undefined;
   for (const job of movable.filter(({ home }) => home !== own.id)) {
-    const best = cheapest(job, situation, 1);
-    const home = targets.find(({ view }) => view.id === job.home && !comesBack(job, view.id, now));
+    const best = cheapestTarget(job, situation, 1);
+    const home = targets.find(({ view }) => view.id === job.home && !recentlyLeft(job, view.id, now));
     const to = best !== undefined && gain(job, best, situation, 1) > 0 ? best : home;
-    if (to !== undefined && to.machine.memory.usable >= roomFor(job, 'owner')) return { kind: 'move', job: job.id, to: to.view.id, reason: 'owner' };
+    if (to !== undefined && to.machine.memory.usable >= requiredMemory(job, 'owner')) return { kind: 'move', job: job.id, to: to.view.id, reason: 'owner' };
   }
   return undefined;
 }
 
-/** Part of its time that a guest has to wait for its home's files before that sends it home, and the most that is believed. */
-const waiting = { least: 0.25, most: 0.95 };
+/** Fraction of time a guest waits for files on its home node: the threshold for sending it home, and a cap on the measurement. */
+const ioWaitLimits = { least: 0.25, most: 0.95 };
 
-/** Sends a guest home that waits so much for its home's files that it would be faster there, beside all that runs there. It may just have come from there. */
-function regret({ own, self, movable, targets }: Situation): Decision | undefined {
+/** Sends a guest home if remote file I/O makes it faster there despite the load, even if it just came from there. */
+function returnIoBoundGuest({ own, self, movable, targets }: Situation): Decision | undefined {
   for (const job of movable.filter(({ home, traffic }) => home !== own.id && traffic.node === home)) {
-    // The guests of one home are charged equal parts of the waiting, but none has waited while it computed.
-    const waits = Math.min(job.traffic.ratio, 1 - job.cpu, waiting.most);
+    // Wait time is split evenly among a home node's guests, but cannot overlap a job's CPU time.
+    const waits = Math.min(job.traffic.ratio, 1 - job.cpu, ioWaitLimits.most);
     const home = targets.find(({ view }) => view.id === job.home)?.machine;
-    if (waits < waiting.least || home === undefined || home.memory.usable < roomFor(job, 'memory')) continue;
-    // Waiting takes no processor, so the job's own traffic is taken out of this node's load.
+    if (waits < ioWaitLimits.least || home === undefined || home.memory.usable < requiredMemory(job, 'memory')) continue;
+    // Waiting uses no CPU, so subtract the job's traffic from this node's load.
     const here = self.speed * Math.min(1, self.cpus / (self.wanted - job.traffic.ratio * remotePenalty)) * (1 - waits);
-    const there = pace(job, plus(home, { cpu: Math.max(1, job.cpu), memory: 0 }));
-    if (there > stability * here) return { kind: 'move', job: job.id, to: job.home, reason: 'slower' };
+    const there = effectiveSpeed(job, addDemand(home, { cpu: Math.max(1, job.cpu), memory: 0 }));
+    if (there > stabilityFactor * here) return { kind: 'move', job: job.id, to: job.home, reason: 'slower' };
   }
   return undefined;
 }
 
-/** Finds the move after which the cluster costs less. The second most loaded job comes first: the most loaded would take the trouble along (Kerrighed). */
-function lighten(situation: Situation): Decision | undefined {
+/** Finds a migration that lowers the cluster's cost. Tries the second busiest job first, since the busiest would only move the overload (Kerrighed). */
+function reduceCost(situation: Situation): Decision | undefined {
   const { own, self } = situation;
-  const movable = situation.movable.filter((job) => lasts(job, own, self) >= moveTime(job, own.rates).frozen);
-  let looked = 0;
-  for (const job of secondFirst(movable).slice(0, triedMax)) {
-    const best = cheapest(job, situation, stability);
+  const movable = situation.movable.filter((job) => expectedRuntimeMs(job, own, self) >= estimateMigrationTime(job, own.rates).frozen);
+  let evaluated = 0;
+  for (const job of secondFirst(movable).slice(0, maxJobsTried)) {
+    const best = cheapestTarget(job, situation, stabilityFactor);
     if (best === undefined) continue; // this job has nowhere to go, which says little about the others
-    if (pays(job, best, situation) && helps(job, best, situation) && gain(job, best, situation, stability) > 0) {
+    if (paysOff(job, best, situation) && improvesSpeed(job, best, situation) && gain(job, best, situation, stabilityFactor) > 0) {
       return { kind: 'move', job: job.id, to: best.view.id, reason: 'cost' };
     }
-    looked += 1;
-    if (looked === candidatesMax) break;
+    evaluated += 1;
+    if (evaluated === maxCandidates) break;
   }
   return undefined;
 }
 
-/**
- * Returns true if some program runs faster after the move: programs wait for a processor here, or the job itself is faster there. Without that, a lower cost
- * exists on paper only.
- */
-function helps(job: Job, { machine }: Target, { own, self }: Situation): boolean {
-  const there = plus(machine, demandAt(job, machine.id));
-  return self.wanted > own.cpus || pace(job, there) > pace(job, self);
+/** Returns true if this node is overloaded or the job is faster on the target. Otherwise a lower cost speeds nothing up. */
+function improvesSpeed(job: Job, { machine }: Target, { own, self }: Situation): boolean {
+  const there = addDemand(machine, demandAt(job, machine.id));
+  return self.wanted > own.cpus || effectiveSpeed(job, there) > effectiveSpeed(job, self);
 }
 
 /** Returns how fast `job` runs on `machine`; `wanted` of the machine includes the job. */
-function pace(job: Job, { id, speed, cpus, wanted }: Machine): number {
+function effectiveSpeed(job: Job, { id, speed, cpus, wanted }: Machine): number {
   const messages = 1 + (job.traffic.node === id ? 0 : job.traffic.ratio * remotePenalty);
   return (speed * Math.min(1, cpus / wanted)) / messages;
 }
 
-/** Jobs of one kind that are looked at in a round: equal jobs have equal answers. */
-const candidatesMax = 4;
-/** Jobs that are looked at in a round, with those that have nowhere to go: each is compared with all nodes. */
-const triedMax = 16;
+/** Jobs with a target evaluated per round; similar jobs give the same result. */
+const maxCandidates = 4;
+/** Jobs tried per round, including those without a target. Each is compared with every node. */
+const maxJobsTried = 16;
 
 function secondFirst(jobs: readonly Job[]): readonly Job[] {
   const [first, second, ...others] = [...jobs].sort((a, b) => b.cpu - a.cpu || a.memory - b.memory);
   return [second, first, ...others].filter((job) => job !== undefined);
 }
 
-/**
- * Returns true if the move pays for the job. A job is expected to want as much processor time again as it has had (Harchol-Balter and Downey, ACM TOCS 15(3),
- * 1997). It has to get that time sooner on the other machine, with the time that it stands still; or, where the move is for the good of others, it must have
- * run for as long as it will stand still. Two jobs on one processor both give the same answer.
- */
-function pays(job: Job, { machine }: Target, { own, self }: Situation): boolean {
-  const { frozen } = moveTime(job, own.rates);
-  return job.used >= frozen || lasts(job, own, self) >= frozen + lasts(job, own, plus(machine, demandAt(job, machine.id)));
+/** Returns true if migrating is worth the freeze time. A job's expected remaining CPU time equals what it has used (Harchol-Balter and Downey, ACM TOCS 15(3), 1997). It must either finish sooner on the target, freeze included, or (when others benefit) have run at least as long as the freeze. Both tests agree for two jobs on one CPU. */
+function paysOff(job: Job, { machine }: Target, { own, self }: Situation): boolean {
+  const { frozen } = estimateMigrationTime(job, own.rates);
+  return job.used >= frozen || expectedRuntimeMs(job, own, self) >= frozen + expectedRuntimeMs(job, own, addDemand(machine, demandAt(job, machine.id)));
 }
 
-/** Returns the milliseconds that the job needs on `machine` for as much processor time as it has had so far; `wanted` of the machine includes the job. */
-function lasts(job: Job, { speed }: Own, machine: Machine): number {
-  return (job.used * speed) / pace(job, machine);
+/** Time to repeat the job's work so far on `machine`, whose `wanted` includes the job. */
+function expectedRuntimeMs(job: Job, { speed }: LocalNode, machine: Machine): number {
+  return (job.used * speed) / effectiveSpeed(job, machine);
 }
 
-/** Returns the node where the job costs least, with room for it; among equals, the node with the freshest news. */
-function cheapest(job: Job, { targets, scale, now }: Situation, margin: number): Target | undefined {
+/** Returns the cheapest node that can take the job. Ties go to the freshest gossip. */
+function cheapestTarget(job: Job, { targets, scale, now }: Situation, margin: number): Target | undefined {
   let best: Target | undefined;
   let least = Number.POSITIVE_INFINITY;
   for (const target of targets) {
-    if (!open(job, target) || comesBack(job, target.view.id, now)) continue;
+    if (!acceptsJob(job, target) || recentlyLeft(job, target.view.id, now)) continue;
     const price = priceAt(job, target.machine, scale, margin);
     if (price < least || (price === least && best !== undefined && target.view.age < best.view.age)) [best, least] = [target, price];
   }
   return best;
 }
 
-/** Returns what the job wants of a node: more if the job is away from its partner. */
+/** Returns the job's demand on a node, which is higher away from its partner. */
 export function demandAt(job: Pick<Job, 'cpu' | 'memory' | 'traffic'>, node: number): Demand {
   const away = job.traffic.node === node ? 0 : job.traffic.ratio * remotePenalty;
   return { cpu: job.cpu + away, memory: job.memory };
 }
 
 /** Returns the cost of `job` on `machine`, as if a part (`margin` - 1) of the job ran there already. */
-function priceAt(job: Job, machine: Machine, scale: Scale, margin: number): number {
+function priceAt(job: Job, machine: Machine, scale: CostScale, margin: number): number {
   const demand = demandAt(job, machine.id);
-  return marginal(plus(machine, { cpu: (margin - 1) * demand.cpu, memory: 0 }), demand, scale);
+  return marginalCost(addDemand(machine, { cpu: (margin - 1) * demand.cpu, memory: 0 }), demand, scale);
 }
 
-/** Returns how much less the cluster costs with the job at `target`: what the job frees here, less what it costs there. */
+/** Returns the cost saved here minus the cost added at `target`. */
 function gain(job: Job, target: Target, { own, self, scale }: Situation, margin: number): number {
-  return released(self, demandAt(job, own.id), scale) - priceAt(job, target.machine, scale, margin);
+  return releasedCost(self, demandAt(job, own.id), scale) - priceAt(job, target.machine, scale, margin);
 }
 
-/** Returns this node with these jobs and its owner's programs. */
-export function ownMachine({ id, cpus, speed, background, memory }: Own, jobs: readonly Job[]): Machine {
+/** Models this node, loaded with `jobs` and the owner's programs. */
+export function ownMachine({ id, cpus, speed, background, memory }: LocalNode, jobs: readonly Job[]): Machine {
   const wanted = jobs.reduce((total, job) => total + demandAt(job, id).cpu, background);
   return { id, cpus, speed, wanted, memory };
 }

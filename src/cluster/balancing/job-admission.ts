@@ -1,58 +1,54 @@
-// Decides whether this node takes a job that another node offers.
-// The node's own knowledge of itself decides, not what the other node had heard about it: so jobs do not flock to one node.
-import { demandAt, ownMachine, stability } from './balance.ts';
-import { type Machine, marginal, plus, released, scaleOf } from './cost.ts';
+// Admission control for offered jobs. Uses this node's current state rather than the sender's stale view, so jobs do not flock to one node.
+import { demandAt, ownMachine, stabilityFactor } from './balance.ts';
+import { type Machine, marginalCost, addDemand, releasedCost, scaleOf } from './cost.ts';
 import type { Job } from './job.ts';
-import { type MoveReason, nothingUnderWay, type Own, type UnderWay } from './situation.ts';
-import { roomFor } from './ushering.ts';
+import { type MoveReason, noPendingMigrations, type LocalNode, type PendingMigrations } from './situation.ts';
+import { requiredMemory } from './ushering.ts';
 
-/** An offer: the job, and the node that it would leave, with the job still on it. */
-export interface Offered {
+/** `source` still includes the job's load. */
+export interface JobOffer {
   readonly job: Pick<Job, 'id' | 'home' | 'cpu' | 'memory' | 'traffic'>;
   readonly source: Machine;
   readonly reason: MoveReason;
-  /** Number of nodes in the cluster, as the source counts them: the base of the cost. */
+  /** Cluster size as seen by the source: the base of the cost function. */
   readonly nodes: number;
 }
 
 export const refusalReasons = ['blocked', 'pair', 'full', 'memory', 'owner', 'load', 'late', 'version'] as const;
 
-/**
- * `pair`: another move between the two nodes is under way. `full`: enough jobs arrive already. `late`: the move is over or was never agreed on, or
- * the agent is ending. `version`: the frozen job cannot be thawed by this node's programs.
- */
+/** `pair`: the two nodes already have a migration in progress. `full`: too many arriving jobs. `late`: the migration is finished or unknown, or the agent is stopping. `version`: this node's software cannot restore the job. */
 export type RefusalReason = (typeof refusalReasons)[number];
 
-/** Jobs that may arrive at a time: each takes a part of the network, and of the memory that is free now. */
-const arrivingMax = 4;
+/** Each arriving job consumes bandwidth and free memory. */
+const maxArriving = 4;
 
-/** Returns the reason to refuse a job, or undefined to take it. A node's own job comes home whatever the flags and the load are, because its deputy is here. */
-export function admit(own: Own, jobs: readonly Job[], underWay: UnderWay, from: number, { job, source, reason, nodes }: Offered): RefusalReason | undefined {
+/** Returns the reason to refuse a job, or undefined to accept. A job forced home is accepted regardless of flags and load, because its deputy is here. */
+export function admit(own: LocalNode, jobs: readonly Job[], underWay: PendingMigrations, from: number, { job, source, reason, nodes }: JobOffer): RefusalReason | undefined {
   const { leaving, arriving } = underWay;
   if (leaving.some(({ to }) => to === from) || arriving.some((one) => one.from === from)) return 'pair';
   const atHome = job.home === own.id;
   if (atHome && (reason === 'bring' || reason === 'expel' || reason === 'owner' || reason === 'asked')) return undefined;
   if (!atHome && (own.flags.block || own.flags.expel)) return 'blocked';
-  if (arriving.length >= arrivingMax) return 'full';
-  const machine = expected(own, jobs, underWay);
-  if (machine.memory.usable < roomFor(job, reason)) return 'memory';
+  if (arriving.length >= maxArriving) return 'full';
+  const machine = projectedMachine(own, jobs, underWay);
+  if (machine.memory.usable < requiredMemory(job, reason)) return 'memory';
   if (!atHome && reason !== 'asked' && own.background >= own.cpus) return 'owner';
-  return reason === 'cost' && !cheaper(machine, source, job, nodes) ? 'load' : undefined;
+  return reason === 'cost' && !isCheaperHere(machine, source, job, nodes) ? 'load' : undefined;
 }
 
-function cheaper(machine: Machine, source: Machine, job: Offered['job'], nodes: number): boolean {
+function isCheaperHere(machine: Machine, source: Machine, job: JobOffer['job'], nodes: number): boolean {
   const scale = scaleOf(nodes, [machine, source]);
   const demand = demandAt(job, machine.id);
-  const padded = plus(machine, { cpu: (stability - 1) * demand.cpu, memory: 0 });
-  return marginal(padded, demand, scale) < released(source, demandAt(job, source.id), scale);
+  const padded = addDemand(machine, { cpu: (stabilityFactor - 1) * demand.cpu, memory: 0 });
+  return marginalCost(padded, demand, scale) < releasedCost(source, demandAt(job, source.id), scale);
 }
 
-/** Returns this node as it will be when all moves under way have happened. */
-export function expected(own: Own, jobs: readonly Job[], { leaving, arriving } = nothingUnderWay): Machine {
+/** Models this node after all pending migrations complete. */
+export function projectedMachine(own: LocalNode, jobs: readonly Job[], { leaving, arriving } = noPendingMigrations): Machine {
   const gone = new Set(leaving.map(({ job }) => job));
   const staying = ownMachine(
     own,
     jobs.filter(({ id }) => !gone.has(id)),
   );
-  return arriving.reduce((machine, demand) => plus(machine, demand), staying);
+  return arriving.reduce((machine, demand) => addDemand(machine, demand), staying);
 }

@@ -1,26 +1,26 @@
-// The facts about other nodes with which a node balances: entries of gossip, which count less the older they are.
+// The balancer's view of other nodes: gossip entries, discounted by age.
 
 import type { AdminFlags } from '../entry.ts';
 import { standardSpeed } from '../load.ts';
 import type { MemberTable } from '../members.ts';
 import type { Machine } from './cost.ts';
 
-/** A node that is alive and has sent its measures. */
+/** A live node that has reported measurements. */
 export interface NodeView {
   readonly id: number;
-  /** Milliseconds since the node made these facts. */
+  /** Milliseconds since measurement. */
   readonly age: number;
   readonly flags: AdminFlags;
   readonly speed: number;
   readonly cpus: number;
-  /** The load that the node tells others: it rises at once and falls slowly (cluster/load.ts). */
+  /** Advertised load: rises immediately, falls slowly (cluster/load.ts). */
   readonly load: number;
   /** Bytes of memory. */
   readonly memory: { readonly total: number; readonly usable: number };
 }
 
-/** Age from which an entry is ignored, in milliseconds: the jobs that openMosix was made for live minutes. */
-export const viewAgeMax = 30_000;
+/** Older entries are ignored; typical openMosix jobs run for minutes. */
+export const maxViewAgeMs = 30_000;
 
 /** Returns the members that balancing may use. Suspect, dead, unknown and quiet nodes are left out. */
 export function viewsOf(table: MemberTable, now: number): readonly NodeView[] {
@@ -33,16 +33,13 @@ export function viewsOf(table: MemberTable, now: number): readonly NodeView[] {
   return views;
 }
 
-/** Age at which half of an entry's contents no longer count, in milliseconds: jobs come, go and move. */
-const halfLife = 15_000;
+/** An entry's weight decays because jobs start, exit and migrate. */
+const halfLifeMs = 15_000;
 
-/**
- * Returns the machine that a view stands for today. With the view's age, the load nears the mean of all views if that is higher, and the usable memory
- * shrinks: so a node that looked idle long ago is not preferred to one whose state is known.
- */
+/** Estimates a node's current state. With age, a low load drifts up to the mean and usable memory shrinks, so stale idle nodes do not beat freshly measured ones. */
 export function machineOf(view: NodeView, meanLoad: number): Machine {
   const { id, cpus, speed, memory } = view;
-  const kept = 2 ** -(view.age / halfLife);
-  const believed = view.load >= meanLoad ? view.load : meanLoad - (meanLoad - view.load) * kept;
-  return { id, cpus, speed, wanted: (believed * cpus * speed) / (100 * standardSpeed), memory: { total: memory.total, usable: memory.usable * kept } };
+  const weight = 2 ** -(view.age / halfLifeMs);
+  const estimatedLoad = view.load >= meanLoad ? view.load : meanLoad - (meanLoad - view.load) * weight;
+  return { id, cpus, speed, wanted: (estimatedLoad * cpus * speed) / (100 * standardSpeed), memory: { total: memory.total, usable: memory.usable * weight } };
 }

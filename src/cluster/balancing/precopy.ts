@@ -1,19 +1,15 @@
-// Decides how often the memory of a running job is copied before the job is frozen.
-// Copying goes on as long as each round leaves clearly less to do: Theimer, Lantz, Cheriton 1985 (V).
+// Decides how many pre-copy rounds precede the freeze: they continue while the dirty set clearly shrinks (Theimer, Lantz, Cheriton 1985, V system).
 
-/** Bytes that do not pay for another round: they are sent faster than criu's pre-dump freezes the job. */
-const small = 8 * 2 ** 20;
-/** Factor by which a round has to be shorter than the last one: otherwise the next one will not be shorter either. */
-const shrink = 0.7;
-/** Most rounds: a job that writes as fast as the network carries would be copied for ever. */
-const roundsMax = 5;
+/** Sending less than this takes less time than the freeze of a criu pre-dump. */
+const minRoundBytes = 8 * 2 ** 20;
+/** A round that shrinks less than this is not converging. */
+const requiredShrinkRatio = 0.7;
+/** A job that dirties memory at network speed would never converge. */
+const maxRounds = 5;
 
-/**
- * Returns true if one more round pays. `memory` is the job's, in bytes; `rounds` has the bytes that each round has sent, and that were written again
- * meanwhile.
- */
-export function anotherRound(memory: number, rounds: readonly { readonly sent: number; readonly written: number }[]): boolean {
+/** `memory` is the job's size in bytes; `rounds` gives the bytes sent and dirtied in each round. */
+export function shouldPrecopyAgain(memory: number, rounds: readonly { readonly sent: number; readonly written: number }[]): boolean {
   const last = rounds.at(-1);
-  if (last === undefined) return memory > small;
-  return rounds.length < roundsMax && last.written > small && last.written < last.sent * shrink;
+  if (last === undefined) return memory > minRoundBytes;
+  return rounds.length < maxRounds && last.written > minRoundBytes && last.written < last.sent * requiredShrinkRatio;
 }

@@ -1,42 +1,41 @@
-// The file `checkpoint.json` beside a checkpoint's images: all that another node needs to restore the job.
-// The agent that makes the checkpoint writes the file, and agents of other nodes read it.
+// The format of `checkpoint.json`: the metadata another node needs to restore a job from a checkpoint's images.
 
-import { fields, malformed, whole } from '../../base/fields.ts';
+import { fields, malformed, integer } from '../../base/fields.ts';
 import { type JobSpec, readSpec } from '../messages/job-spec.ts';
-import { readLuggage, readPositions, readVersions } from '../messages/luggage.ts';
-import { inner, shape, wholeIn } from '../messages/shapes.ts';
+import { readJobMetadata, readPositions, readVersions } from '../messages/job-metadata.ts';
+import { inner, objectSchema, integerIn } from '../messages/schema.ts';
 
-const readFields = shape({
-  /** Number of the checkpoint: 1 for the first of a job, and then upwards. */
-  number: wholeIn(1),
+const readFields = objectSchema({
+  /** Per-job sequence number, from 1. */
+  number: integerIn(1),
   spec: inner(readSpec),
-  /** Positions of the job's streams at that moment; the home has had all that the job had written. */
+  /** Stream offsets at the checkpoint. The home node has received all output up to them. */
   positions: inner(readPositions),
-  luggage: inner(readLuggage),
-  /** Id of the node that made the checkpoint, and that node's kernel, criu and processor. */
-  node: wholeIn(1),
+  luggage: inner(readJobMetadata),
+  /** The node that took the checkpoint, and its kernel, CRIU and CPU. */
+  node: integerIn(1),
   versions: inner(readVersions),
   /** Time of the checkpoint, in milliseconds since the epoch. */
-  at: whole,
+  at: integer,
   /** Size of all files of the checkpoint. */
-  bytes: whole,
+  bytes: integer,
 });
 export type Checkpoint = ReturnType<typeof readFields>;
 
-/** Version of this file's contents. */
+/** File format version. */
 const format = 1;
 
-/** Throws `WireError` `shape`. */
+/** Throws `WireError` `objectSchema`. */
 export function readCheckpoint(value: unknown): Checkpoint {
   if (fields(value, 'a checkpoint').get('format') !== format) throw malformed('format', `not ${format}`);
   return readFields(value);
 }
 
-export function checkpointText(checkpoint: Checkpoint): string {
+export function formatCheckpoint(checkpoint: Checkpoint): string {
   return `${JSON.stringify({ format, ...checkpoint }, undefined, 1)}\n`;
 }
 
-/** Returns the name under which a job's checkpoints are kept: the id that the job had first, whatever its home is now. */
-export function keyOf({ id, origin }: Pick<JobSpec, 'id' | 'origin'>): string {
+/** Returns the storage key: the job's original id, which survives a change of home node. */
+export function checkpointKeyOf({ id, origin }: Pick<JobSpec, 'id' | 'origin'>): string {
   return origin ?? id;
 }

@@ -1,5 +1,5 @@
 // Value formats of openmosix.config, which the server validates and the agent parses.
 
 /** Form of PEOPLEFIRST's hours: 07:30-16:00. */
-export const hoursForm: RegExp = /^([01]\d|2[0-3]):([0-5]\d)-([01]\d|2[0-3]):([0-5]\d)$/;
-export const awayMinutesMax = 1440;
+export const hoursPattern: RegExp = /^([01]\d|2[0-3]):([0-5]\d)-([01]\d|2[0-3]):([0-5]\d)$/;
+export const maxAwayMinutes = 1440;

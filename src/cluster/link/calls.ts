@@ -1,61 +1,59 @@
-// Asks and answers questions between agents: all questions from one node to another go over one stream.
-// A TLS handshake for each question would take seconds on old machines.
+// RPC between agents, over one persistent stream per peer. A TLS handshake per request would take seconds on old machines.
 import type { Duplex } from 'node:stream';
-import { FarmError, sentence, WireError } from '../../base/errors.ts';
-import { type Answer, type Question, readAnswer, readQuestion } from '../messages/envelope.ts';
-import { Asking, hereName } from './asking.ts';
+import { FarmError, errorMessage, WireError } from '../../base/errors.ts';
+import { type LinkReply, type LinkRequest, readReplyFrame, readRequestFrame } from '../messages/envelope.ts';
+import { LinkRpcClient, pingCallName } from './rpc-client.ts';
 import { firstFrame } from './first-frame.ts';
 import { encodeFrame, frameReader } from './frames.ts';
 import type { Link } from './link.ts';
 
-/** Most questions of one node that are worked on at once; the next ones wait in the stream. A question and its answer take at most 1 MiB each. */
-const questionsMax = 512;
+/** Per peer; further requests wait in the stream. Requests and replies are at most 1 MiB each. */
+const maxConcurrentRequests = 512;
 const purpose = 'calls';
 
-type Answerer = (from: number, body: unknown) => Promise<unknown>;
+type RequestHandler = (from: number, body: unknown) => Promise<unknown>;
 
 export interface Calls extends Pick<Link, 'call' | 'answer'> {
-  /** Closes all streams. It stays unknown what becomes of questions that are on their way. */
+  /** Closes all streams. The outcome of in-flight requests is unknown. */
   close(): void;
 }
 
 export interface CallsOptions extends Pick<Link, 'open' | 'serve'> {
-  /** Returns the node's address in the current map. A stream to or from any other address does not belong to the node any more. */
+  /** Returns the node's address in the current map. Streams with any other address are stale. */
   readonly addressOf: (node: number) => string | undefined;
-  /** Time in which a node that is there answers, in milliseconds. */
-  readonly patience: number;
-  readonly fault: (name: string, error: unknown) => void;
+  /** How long a live node may take to answer a ping. */
+  readonly timeoutMs: number;
+  readonly onError: (name: string, error: unknown) => void;
 }
 
-/** Makes the part of a link that asks and answers questions. */
-export function calls({ open, serve, addressOf, patience, fault }: CallsOptions): Calls {
-  const answerers = new Map<string, Answerer>([[hereName, async () => null]]);
-  const streams = new Map<number, { readonly address: string | undefined; readonly made: Promise<Asking> }>();
-  serve(purpose, (from, _header, stream) => answering(from, stream));
+export function createLinkCalls({ open, serve, addressOf, timeoutMs, onError }: CallsOptions): Calls {
+  const handlers = new Map<string, RequestHandler>([[pingCallName, async () => null]]);
+  const streams = new Map<number, { readonly address: string | undefined; readonly made: Promise<LinkRpcClient> }>();
+  serve(purpose, (from, _header, stream) => serveRequests(from, stream));
 
-  function answering(from: number, stream: Duplex): void {
+  function serveRequests(from: number, stream: Duplex): void {
     const read = frameReader();
-    const questions: Question[] = [];
+    const requests: LinkRequest[] = [];
     const address = addressOf(from);
     let busy = 0;
-    const next = (): Question | undefined => (busy < questionsMax ? questions.shift() : undefined);
+    const next = (): LinkRequest | undefined => (busy < maxConcurrentRequests ? requests.shift() : undefined);
     const work = () => {
-      for (let question = next(); question !== undefined; question = next()) {
+      for (let request = next(); request !== undefined; request = next()) {
         busy += 1;
-        void respond(from, question).then((bytes) => {
-          // A question counts until its answer has left: a node that does not read its answers gets no more of them.
-          const left = () => {
+        void respond(from, request).then((bytes) => {
+          // Backpressure: a request counts until its reply is flushed.
+          const onSent = () => {
             busy -= 1;
             work();
           };
-          if (!stream.destroyed) stream.write(bytes, left);
-          else left();
+          if (!stream.destroyed) stream.write(bytes, onSent);
+          else onSent();
         });
       }
-      if (questions.length > 0) stream.pause();
+      if (requests.length > 0) stream.pause();
       else stream.resume();
     };
-    stream.on('error', () => stream.destroy()); // the node that asked has gone
+    stream.on('error', () => stream.destroy()); // the client has disconnected
     stream.on('end', () => stream.destroy());
     stream.on('data', (chunk: Buffer) => {
       if (addressOf(from) !== address) {
@@ -63,9 +61,9 @@ export function calls({ open, serve, addressOf, patience, fault }: CallsOptions)
         return;
       }
       try {
-        questions.push(...read(chunk).map(readQuestion));
+        requests.push(...read(chunk).map(readRequestFrame));
       } catch (error) {
-        fault(purpose, error);
+        onError(purpose, error);
         stream.destroy();
         return;
       }
@@ -73,43 +71,43 @@ export function calls({ open, serve, addressOf, patience, fault }: CallsOptions)
     });
   }
 
-  async function respond(from: number, { number, name, body }: Question): Promise<Buffer> {
+  async function respond(from: number, { number, name, body }: LinkRequest): Promise<Buffer> {
     try {
-      const answerer = answerers.get(name);
-      if (answerer === undefined) throw new FarmError('link.refused', `node ${from} asks for what this node does not know`, 'do both run the same version?');
-      return encodeFrame({ number, ok: true, value: await answerer(from, body) });
+      const handle = handlers.get(name);
+      if (handle === undefined) throw new FarmError('link.refused', `node ${from} sent a request that this node does not support`, 'do both run the same version?');
+      return encodeFrame({ number, ok: true, value: await handle(from, body) });
     } catch (error) {
-      if (!(error instanceof FarmError || error instanceof WireError)) fault(name, error);
+      if (!(error instanceof FarmError || error instanceof WireError)) onError(name, error);
       return encodeFrame({ number, ...failure(error) });
     }
   }
 
-  /** Returns the stream for questions to `node`, which has given a sign of life. Throws the errors of `open`. */
-  async function streamTo(node: number): Promise<Asking> {
+  /** Returns a live client for `node`. Throws the errors of `open`. */
+  async function streamTo(node: number): Promise<LinkRpcClient> {
     for (const attempt of [1, 2]) {
       const known = streams.get(node);
-      // A stream to an older address closes itself when its answers have come and it is idle.
-      if (known === undefined || known.address !== addressOf(node)) return await begin(node);
+      // A stream to an old address closes itself once idle.
+      if (known === undefined || known.address !== addressOf(node)) return await connect(node);
       const found = await known.made;
-      if (await found.isThere()) return found;
+      if (await found.isAlive()) return found;
       if (streams.get(node) === known) streams.delete(node);
       if (attempt === 2) break;
     }
     throw new FarmError('link.down', `node ${node} cannot be reached: its streams break`, 'mosctl status says whether it is up');
   }
 
-  function begin(node: number): Promise<Asking> {
+  function connect(node: number): Promise<LinkRpcClient> {
     const forget = () => {
       if (streams.get(node)?.made === made) streams.delete(node);
     };
-    const made: Promise<Asking> = open(node, purpose, {}).then((stream) => new Asking(stream, node, patience, forget));
+    const made: Promise<LinkRpcClient> = open(node, purpose, {}).then((stream) => new LinkRpcClient(stream, node, timeoutMs, forget));
     made.catch(forget);
     streams.set(node, { address: addressOf(node), made });
     return made;
   }
 
   return {
-    answer: (name, handler) => void answerers.set(name, handler),
+    answer: (name, handler) => void handlers.set(name, handler),
     async call(node, name, body) {
       encodeFrame({ number: Number.MAX_SAFE_INTEGER, name, body });
       return (await streamTo(node)).ask(name, body);
@@ -126,21 +124,21 @@ export function calls({ open, serve, addressOf, patience, fault }: CallsOptions)
 
 function failure(error: unknown): object {
   const { code, hint } = error instanceof FarmError ? error : { code: error instanceof WireError ? error.code : 'link.fault', hint: undefined };
-  return { code, message: sentence(error).slice(0, 4096), hint };
+  return { code, message: errorMessage(error).slice(0, 4096), hint };
 }
 
 export function encodeFailure(error: unknown): Buffer {
   return encodeFrame(failure(error));
 }
 
-/** Waits until the other side has accepted a stream. Throws the error of the other side, or `FarmError` `link.cut` if it is unknown what the other side did. */
-export async function opened(stream: Duplex, node: number, patience: number): Promise<void> {
-  let answer: Answer;
+/** Throws the remote error, or `FarmError` `link.cut` if the outcome is unknown. */
+export async function waitForAccept(stream: Duplex, node: number, timeoutMs: number): Promise<void> {
+  let answer: LinkReply;
   try {
-    answer = readAnswer(await firstFrame(stream, patience));
+    answer = readReplyFrame(await firstFrame(stream, timeoutMs));
   } catch (error) {
     stream.on('error', () => {}).destroy();
-    throw new FarmError('link.cut', `the connection to node ${node} broke before it answered: ${sentence(error)}`, 'is the node up? mosctl status', error);
+    throw new FarmError('link.cut', `the connection to node ${node} broke before it answered: ${errorMessage(error)}`, 'is the node up? mosctl status', error);
   }
   if (!('code' in answer)) return;
   stream.on('error', () => {}).destroy();

@@ -2,26 +2,26 @@
 import type { Duplex } from 'node:stream';
 import { decodeFrame } from './frames.ts';
 
-/** Returns the value of the frame. Rejects with `WireError`, with the stream's own error, or after `patience` milliseconds; the stream is of no use then. */
-export function firstFrame(stream: Duplex, patience: number): Promise<unknown> {
+/** Returns the decoded frame. Rejects with `WireError`, a stream error or a timeout, after which the stream is unusable. */
+export function firstFrame(stream: Duplex, timeoutMs: number): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     let length = 0;
     let wanted = 4;
-    const timer = setTimeout(() => finish(() => reject(new Error(`nothing was said for ${patience} ms`))), patience);
+    const timer = setTimeout(() => finish(() => reject(new Error(`nothing was received for ${timeoutMs} ms`))), timeoutMs);
     const finish = (settle: () => void) => {
       clearTimeout(timer);
-      stream.off('readable', look).off('error', failed).off('close', closed).off('end', closed);
+      stream.off('readable', onReadable).off('error', failed).off('close', closed).off('end', closed);
       settle();
     };
     const failed = (error: Error) => finish(() => reject(error));
     const closed = () => finish(() => reject(new Error('the connection was closed')));
-    const look = () => {
+    const onReadable = () => {
       try {
         for (let chunk: Buffer | null = stream.read(); chunk !== null; chunk = stream.read()) {
           chunks.push(chunk);
           length += chunk.length;
-          if (length < wanted) continue; // joined only when the frame may be whole: a frame that comes in single bytes costs no more
+          if (length < wanted) continue; // avoids quadratic copying when a frame arrives byte by byte
           const bytes = Buffer.concat(chunks);
           const frame = decodeFrame(bytes);
           if (frame === undefined) {
@@ -39,7 +39,7 @@ export function firstFrame(stream: Duplex, patience: number): Promise<unknown> {
         finish(() => reject(error));
       }
     };
-    stream.on('readable', look).on('error', failed).on('close', closed).on('end', closed);
-    look();
+    stream.on('readable', onReadable).on('error', failed).on('close', closed).on('end', closed);
+    onReadable();
   });
 }

@@ -1,10 +1,10 @@
 // Checks the lines of openmosix.map against each other, by the rules of openMosix's setpe(1) and HOWTO.
 import { type Ipv4, ipv4FromNumber, ipv4Number } from '../../base/addresses.ts';
 
-/** Lines for which openMosix's kernel table had room. farm has no such limit, so more lines only cause a warning. */
-const openMosixLines = 256;
+/** Size of openMosix's kernel table. farm has no such limit and only warns. */
+const maxOpenMosixLines = 256;
 
-/** A line of the map. `address` is undefined where the line has a host name. An alias is a further address of node `id`, and no node of its own. */
+/** A map line. `address` is undefined for a host name. An alias is an additional address of node `id`. */
 export type MapEntry =
   | { readonly kind: 'range'; readonly line: number; readonly id: number; readonly host: string; readonly address: Ipv4 | undefined; readonly count: number }
   | { readonly kind: 'alias'; readonly line: number; readonly id: number; readonly host: string; readonly address: Ipv4 | undefined };
@@ -83,8 +83,8 @@ function strayAliases(entries: readonly MapEntry[]): MapProblem[] {
 /** Finds lines that are allowed but probably a mistake. */
 export function mapWarnings(entries: readonly MapEntry[]): MapWarning[] {
   const found: MapWarning[] = [];
-  if (entries.length > openMosixLines) {
-    found.push({ line: undefined, message: `${entries.length} lines: openMosix's own tools stop at ${openMosixLines}` });
+  if (entries.length > maxOpenMosixLines) {
+    found.push({ line: undefined, message: `${entries.length} lines: openMosix's own tools stop at ${maxOpenMosixLines}` });
   }
   for (const entry of entries) {
     if (entry.address?.startsWith('127.')) found.push({ line: entry.line, message: `${entry.address} can be reached from its own machine only` });

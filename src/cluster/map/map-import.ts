@@ -1,29 +1,25 @@
-// Converts maps of the grammars that came after openMosix's.
-// MOSIX2 has lines `host count [flags]`, whose nodes are numbered in the order of the file. docs/reference/openmosix.md 1.5.
+// Converts later map formats to openMosix's. MOSIX2 uses `host count [flags]` lines and numbers nodes in file order (docs/reference/openmosix.md 1.5).
 import { FarmError } from '../../base/errors.ts';
-import { formatEntries, nodeIdMax, parseMap } from './map.ts';
+import { formatEntries, maxNodeId, parseMap } from './map.ts';
 import type { MapWarning } from './map-entry.ts';
 
 export interface ImportedMap {
   /** The map as canonical text in openMosix's grammar. */
   readonly text: string;
   readonly grammar: 'openmosix' | 'mosix2';
-  /** Statements of the other grammar that openMosix's has no words for. */
+  /** Includes settings that openMosix's format cannot express. */
   readonly warnings: readonly MapWarning[];
 }
 
 /** Flags of a MOSIX2 line, which has at most these two letters. */
 const flagMeanings: Readonly<Record<string, string>> = { o: 'outsider', p: 'proximate' };
 
-/**
- * Reads a map of openMosix, MOSIX 1 (the same grammar) or MOSIX2 and returns it in openMosix's grammar. The first entry shows the grammar: three fields that
- * begin with a number, or not. Throws `FarmError` `map.invalid`; `map.grid` for the grids of MOSIX2, which have no counterpart. `source` is for messages.
- */
+/** Converts an openMosix, MOSIX 1 or MOSIX2 map to openMosix format, detecting the format from its entries. Throws `FarmError` `map.invalid`, or `map.grid` for unsupported MOSIX2 grids. `source` is used in messages. */
 export function importMap(text: string, source = 'the map'): ImportedMap {
   const lines = text
     .replace(/^\ufeff/, '')
     .split('\n')
-    .map((raw, index) => ({ line: index + 1, words: wordsOf(raw) }))
+    .map((raw, index) => ({ line: index + 1, words: splitFields(raw) }))
     .filter(({ words }) => words.length > 0);
   const grid = lines.find(({ words: [word = ''] }) => /^(cluster|part|friends?|zone|default_zone)\s*=|^(friends?|part|zone|cluster)$/.test(word));
   if (grid !== undefined) {
@@ -47,7 +43,7 @@ interface Line {
   readonly words: readonly string[];
 }
 
-function wordsOf(raw: string): readonly string[] {
+function splitFields(raw: string): readonly string[] {
   const text = raw.replace(/#.*/, '').trim();
   return text === '' ? [] : text.split(/\s+/);
 }
@@ -62,8 +58,8 @@ function fromMosix2(lines: readonly Line[], source: string): ImportedMap {
     if (more !== undefined || count < 1 || !/^[op]{0,2}$/.test(flags)) {
       throw new FarmError('map.invalid', `${source} line ${line} is not "HOST COUNT [FLAGS]"`, 'e.g. "10.11.0.4 8" or "10.11.0.4 8 op"');
     }
-    if (id + count - 1 > nodeIdMax) throw new FarmError('map.invalid', `${source} line ${line}: its nodes end at ${id + count - 1}`, `ids end at ${nodeIdMax}`);
-    for (const letter of flags) warnings.push({ line, message: `${host} is ${flagMeanings[letter]}, which openmosix.map cannot say` });
+    if (id + count - 1 > maxNodeId) throw new FarmError('map.invalid', `${source} line ${line}: its nodes end at ${id + count - 1}`, `ids end at ${maxNodeId}`);
+    for (const letter of flags) warnings.push({ line, message: `${host} is ${flagMeanings[letter]}, which openmosix.map cannot express` });
     written.push(`${id} ${host} ${count}`);
     id += count;
   }

@@ -7,12 +7,12 @@ import { type MapEntry, type MapProblem, type MapWarning, mapWarnings, relationP
 export const mapPaths: readonly string[] = ['/etc/openmosix.map', '/etc/mosix.map', '/etc/hpc.map'];
 
 /** Largest node id: ids have 16 bits in every program of the openMosix family. */
-export const nodeIdMax = 65535;
+export const maxNodeId = 65535;
 
-/** Bytes of the longest map: 65,535 lines of an id, a host name of ordinary length and a count. */
-export const mapBytesMax = 4 * 1024 * 1024;
+/** Enough for 65,535 lines with host names of ordinary length. */
+export const maxMapBytes = 4 * 1024 * 1024;
 
-/** Bad lines that an error quotes: a screenful, not a whole file in the wrong format. */
+/** Limits error output for a file in the wrong format. */
 const quotedLines = 8;
 
 export interface ParsedMap {
@@ -21,10 +21,10 @@ export interface ParsedMap {
   readonly warnings: readonly MapWarning[];
 }
 
-/** Reads a map. Throws `FarmError` `map.invalid` that names every bad line (the first eight) and says how to mend the first. `source` is for messages. */
+/** Parses a map. Throws `FarmError` `map.invalid`, listing up to eight bad lines with a hint for the first. `source` is used in messages. */
 export function parseMap(text: string, source = 'openmosix.map'): ParsedMap {
-  if (text.length > mapBytesMax) {
-    throw new FarmError('map.invalid', `${source} has ${text.length} characters and is no openmosix.map`, 'name the right file');
+  if (text.length > maxMapBytes) {
+    throw new FarmError('map.invalid', `${source} has ${text.length} characters, too many for an openmosix.map`, 'name the right file');
   }
   const entries: MapEntry[] = [];
   const problems: MapProblem[] = [];
@@ -34,9 +34,9 @@ export function parseMap(text: string, source = 'openmosix.map'): ParsedMap {
     .entries()) {
     const fields = raw.trim().split(/[ \t]+/);
     const comment = fields.findIndex((field) => field.startsWith('#'));
-    const words = comment === -1 ? fields : fields.slice(0, comment);
-    if (words.length === 0 || words[0] === '') continue;
-    const read = parseEntry(words, index + 1);
+    const tokens = comment === -1 ? fields : fields.slice(0, comment);
+    if (tokens.length === 0 || tokens[0] === '') continue;
+    const read = parseEntry(tokens, index + 1);
     if ('hint' in read) problems.push(read);
     else entries.push(read);
   }
@@ -50,15 +50,15 @@ export function parseMap(text: string, source = 'openmosix.map'): ParsedMap {
   return { entries, warnings: mapWarnings(entries) };
 }
 
-function parseEntry(words: readonly string[], line: number): MapEntry | MapProblem {
-  const [idWord = '', host = '', countWord = ''] = words;
-  if (words.length !== 3) {
-    const count = words.length === 1 ? '1 field' : `${words.length} fields`;
-    return { line, message: `"${printable(words.join(' '))}" has ${count}, not 3`, hint: 'write ID ADDRESS COUNT, e.g. "4 10.11.0.4 1"' };
+function parseEntry(tokens: readonly string[], line: number): MapEntry | MapProblem {
+  const [idWord = '', host = '', countWord = ''] = tokens;
+  if (tokens.length !== 3) {
+    const count = tokens.length === 1 ? '1 field' : `${tokens.length} fields`;
+    return { line, message: `"${printable(tokens.join(' '))}" has ${count}, not 3`, hint: 'write ID ADDRESS COUNT, e.g. "4 10.11.0.4 1"' };
   }
   const id = decimal(idWord);
-  if (id === undefined || id < 1 || id > nodeIdMax) {
-    return { line, message: `"${printable(idWord)}" is not a node id`, hint: `node ids are the numbers 1 to ${nodeIdMax}` };
+  if (id === undefined || id < 1 || id > maxNodeId) {
+    return { line, message: `"${printable(idWord)}" is not a node id`, hint: `node ids are the numbers 1 to ${maxNodeId}` };
   }
   const address = parseIpv4(host);
   const hostProblem = address === undefined ? nameProblem(host) : addressProblem(address);
@@ -102,10 +102,10 @@ function addressProblem(address: Ipv4): Omit<MapProblem, 'line'> | undefined {
 }
 
 function rangeProblem(id: number, address: Ipv4 | undefined, host: string, count: number): Omit<MapProblem, 'line'> | undefined {
-  if (id + count - 1 > nodeIdMax) {
+  if (id + count - 1 > maxNodeId) {
     return {
       message: `${count} ids from ${id} on reach ${id + count - 1}`,
-      hint: `ids end at ${nodeIdMax}: at most ${nodeIdMax - id + 1} fit after ${id - 1}`,
+      hint: `ids end at ${maxNodeId}: at most ${maxNodeId - id + 1} fit after ${id - 1}`,
     };
   }
   if (count === 1) return undefined;
@@ -119,10 +119,7 @@ function rangeProblem(id: number, address: Ipv4 | undefined, host: string, count
   return undefined;
 }
 
-/**
- * Returns the canonical text of a map: lines in the order of ids, a node's aliases behind it in the order of addresses, one blank between fields, ranges that
- * continue each other joined, no comments. Equal parts of two maps read the same, and reading and writing the text again changes nothing.
- */
+/** Formats a map canonically: sorted by id, aliases after their node by address, single spaces, adjacent ranges merged, no comments. Parsing and reformatting the result does not change it. */
 export function formatEntries(entries: readonly MapEntry[]): string {
   const ranges = entries.flatMap((entry) => (entry.kind === 'range' ? [{ ...entry }] : [])).sort((a, b) => a.id - b.id);
   const folded: { id: number; readonly host: string; readonly address: Ipv4 | undefined; count: number }[] = [];
@@ -171,10 +168,10 @@ export function formatMap(nodes: readonly MapNode[], header: string): string {
   for (const node of [...nodes].sort((a, b) => a.id - b.id)) {
     checkNode(node);
     const run = runs.at(-1);
-    const twin = addresses.get(node.address);
+    const duplicate = addresses.get(node.address);
     if (run?.last.id === node.id) throw new FarmError('map.duplicate', `two nodes have the id ${node.id}`, 'give one of them another id');
-    if (twin !== undefined) {
-      throw new FarmError('map.duplicate', `nodes ${twin} and ${node.id} have the address ${node.address}`, 'give one of them another address');
+    if (duplicate !== undefined) {
+      throw new FarmError('map.duplicate', `nodes ${duplicate} and ${node.id} have the address ${node.address}`, 'give one of them another address');
     }
     addresses.set(node.address, node.id);
     if (run !== undefined && run.last.id + 1 === node.id && ipv4Number(run.last.address) + 1 === ipv4Number(node.address)) run.last = node;
@@ -194,10 +191,10 @@ function comment(text: string): string {
 }
 
 function checkNode({ id, name }: MapNode): void {
-  if (!Number.isInteger(id) || id < 1 || id > nodeIdMax) {
-    throw new FarmError('map.node', `${id} is not a node id`, `node ids are the numbers 1 to ${nodeIdMax}`);
+  if (!Number.isInteger(id) || id < 1 || id > maxNodeId) {
+    throw new FarmError('map.node', `${id} is not a node id`, `node ids are the numbers 1 to ${maxNodeId}`);
   }
   if (name !== undefined && !/^[\w.-]{1,253}$/.test(name)) {
-    throw new FarmError('map.node', `node ${id} has a name that is no host name`, 'a host name has letters, digits, hyphens and dots only');
+    throw new FarmError('map.node', `node ${id} has an invalid host name`, 'a host name has letters, digits, hyphens and dots only');
   }
 }

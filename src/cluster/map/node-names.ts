@@ -1,4 +1,4 @@
-// Finds the node that a person means by a host name or an address.
+// Looks up a node by host name or address.
 
 export interface NamedNode {
   readonly id: number;
@@ -7,11 +7,11 @@ export interface NamedNode {
   readonly address: string;
 }
 
-/** Takes names in any letters, and without their domain if only one node has that name. */
+/** Case-insensitive. The domain may be omitted if the short name is unique. */
 export function nodeNamed<Node extends NamedNode>(nodes: readonly Node[], which: string): Node | undefined {
   const wanted = which.toLowerCase();
   const exact = nodes.find(({ address, name }) => wanted === address || wanted === name.toLowerCase());
-  // A node without a name is called by its address, whose first number is no name.
+  // An unnamed node uses its address as its name; do not match the first octet.
   const short = nodes.filter(({ name, address }) => name !== address && name.toLowerCase().split('.')[0] === wanted);
   return exact ?? (short.length === 1 ? short[0] : undefined);
 }

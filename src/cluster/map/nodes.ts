@@ -38,10 +38,7 @@ export function expandMap(entries: readonly MapEntry[], hosts: Hosts, source = '
   return { addresses, ids };
 }
 
-/**
- * Returns the address of a host name. A 127.x address is ignored if the name has another one; openMosix took the first address and failed, which was the
- * HOWTO's most frequent question.
- */
+/** Resolves a host name, skipping 127.x addresses. openMosix took the first address and failed, the most common problem in its HOWTO. */
 function lookUp(entry: MapEntry, hosts: Hosts, source: string): Ipv4 {
   const found = hosts.get(entry.host.toLowerCase());
   const [first] = found ?? [];
@@ -96,7 +93,7 @@ export function ownId(map: ClusterMap, local: readonly Ipv4[], source = 'openmos
   return only[0];
 }
 
-/** Finds nodes that have the network or broadcast address of one of this machine's subnets, to which no machine answers. */
+/** Warns about nodes with the network or broadcast address of a local subnet. */
 export function subnetWarnings(map: ClusterMap, subnets: readonly Cidr[]): MapWarning[] {
   const found: MapWarning[] = [];
   for (const [address, id] of map.ids) {

@@ -1,40 +1,37 @@
-// The frames around every stream and every question between agents, and the type that describes a question.
+// Envelopes for streams and RPCs between agents, and the type that defines an RPC.
 
-import { fields, text, whole } from '../../base/fields.ts';
-import { anything, optional, shape, textUpTo } from './shapes.ts';
+import { fields, text, integer } from '../../base/fields.ts';
+import { anything, optional, objectSchema, textUpTo } from './schema.ts';
 
-/**
- * A question that one agent asks another, by name. The agent that is asked checks the question, and the agent that asks checks the answer: neither trusts the
- * other.
- */
-export interface Call<Question, Answer> {
+/** A named RPC. The callee validates the request and the caller the reply. */
+export interface Call<LinkRequest, LinkReply> {
   readonly name: string;
-  readonly question: (value: unknown) => Question;
-  readonly answer: (value: unknown) => Answer;
+  readonly readRequest: (value: unknown) => LinkRequest;
+  readonly readReply: (value: unknown) => LinkReply;
 }
 
-export function callOf<Question, Answer>(name: string, question: (value: unknown) => Question, answer: (value: unknown) => Answer): Call<Question, Answer> {
-  return { name, question, answer };
+export function defineCall<LinkRequest, LinkReply>(name: string, readRequest: (value: unknown) => LinkRequest, readReply: (value: unknown) => LinkReply): Call<LinkRequest, LinkReply> {
+  return { name, readRequest, readReply };
 }
 
-/** Reads an answer that says only that the question was accepted. */
+/** Parses an empty acknowledgement. */
 export function readNothing(): void {}
 
-/** Reads the first frame of a stream. `purpose` names the handler that takes the stream, and `header` is for that handler. */
-export const readOpening = shape({ purpose: textUpTo(64), header: anything });
+/** Parses a stream's first frame. `purpose` selects the handler, which receives `header`. */
+export const readOpening = objectSchema({ purpose: textUpTo(64), header: anything });
 
-/** Reads a question on the stream that carries all questions from one node to another. The answer has the same number. */
-export const readQuestion = shape({ number: whole, name: text, body: anything });
-export type Question = ReturnType<typeof readQuestion>;
+/** The reply echoes `number`. */
+export const readRequestFrame = objectSchema({ number: integer, name: text, body: anything });
+export type LinkRequest = ReturnType<typeof readRequestFrame>;
 
-/** A reason may fill a frame, because nobody cuts the reasons of other agents. */
+/** Peers may not truncate error messages, so allow a full frame. */
 const reason = textUpTo(2 ** 20);
-const readValue = shape({ number: optional(whole), value: anything });
-const readFailure = shape({ number: optional(whole), code: text, message: reason, hint: optional(reason) });
+const readValue = objectSchema({ number: optional(integer), value: anything });
+const readFailure = objectSchema({ number: optional(integer), code: text, message: reason, hint: optional(reason) });
 
-/** The answer to a question, or to the opening of a stream, which has no number: a value, or the parts of a FarmError. */
-export type Answer = ReturnType<typeof readValue> | ReturnType<typeof readFailure>;
+/** A value or a FarmError's fields. Replies to a stream opening have no number. */
+export type LinkReply = ReturnType<typeof readValue> | ReturnType<typeof readFailure>;
 
-export function readAnswer(value: unknown): Answer {
+export function readReplyFrame(value: unknown): LinkReply {
   return fields(value, 'an answer').get('ok') === true ? readValue(value) : readFailure(value);
 }

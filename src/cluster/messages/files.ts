@@ -2,10 +2,10 @@
 // NFS calls follow on the stream, with the numbers that agent/mfs/remote-files.ts gives them.
 
 import { flag } from '../../base/fields.ts';
-import { shape } from './shapes.ts';
+import { objectSchema } from './schema.ts';
 
 export const filesPurpose = 'mfs';
 
-/** `away`: the caller is a job away from home, and the files are its root: such a job is not refused by `nomfs`. */
-export const readFilesHeader = shape({ away: flag });
+/** `away`: the stream serves a remote job's root, and so is exempt from `nomfs`. */
+export const readFilesHeader = objectSchema({ away: flag });
 export type FilesHeader = ReturnType<typeof readFilesHeader>;

@@ -1,110 +1,107 @@
-// The questions about one job between its home, the node where it runs, and nodes that may have a copy.
+// RPCs about a job between its home node, its current node and nodes that may have a copy.
 
-import { amount, fields, flag, text, whole } from '../../base/fields.ts';
+import { nonNegative, fields, flag, text, integer } from '../../base/fields.ts';
 import { readJobId } from '../job-id.ts';
-import { callOf, readNothing } from './envelope.ts';
+import { defineCall, readNothing } from './envelope.ts';
 import { readSpec } from './job-spec.ts';
-import type { StreamPositions } from './luggage.ts';
-import { readPositions, readWishes } from './luggage.ts';
-import { readMade } from './server/jobs.ts';
-import type { FieldReader } from './shapes.ts';
-import { inner, listOf, optional, shape, wholeIn, wordOf } from './shapes.ts';
+import type { StreamPositions } from './job-metadata.ts';
+import { readPositions, readJobOptions } from './job-metadata.ts';
+import { readCheckpointSummary } from './server/jobs.ts';
+import type { FieldReader } from './schema.ts';
+import { inner, listOf, optional, objectSchema, integerIn, enumOf } from './schema.ts';
 
-const ofJob = shape({ job: readJobId });
+const readJobRef = objectSchema({ job: readJobId });
 
-/**
- * Asks a node for its part in a job. `runs`: the job runs there. `stands`: a copy is there that may run soon. `given`: a frozen copy is there that was given to
- * another node, and that runs on only if the other node has nothing of the job. An agent that gets the answer `none` may run its own copy.
- */
-export const holdsCall = callOf('job.holds', ofJob, shape({ holds: wordOf(['runs', 'stands', 'given', 'none']) }));
-export type Holds = ReturnType<typeof holdsCall.answer>['holds'];
+/** Queries a node's copy of a job. `runs`: running. `stands`: may run soon. `given`: frozen and handed over; resumes only if the target has no copy. After `none`, the caller may run its own copy. */
+export const holdsCall = defineCall('job.holds', readJobRef, objectSchema({ holds: enumOf(['runs', 'stands', 'given', 'none']) }));
+export type JobPresence = ReturnType<typeof holdsCall.readReply>['holds'];
 
-/** Asks a job's home whether a deputy waits there for the job, and if so, on which node the home believes the job to be. */
-export const homeCall = callOf('job.home', ofJob, shape({ known: flag, where: optional(whole) }));
+/** Asks the home node whether a deputy awaits the job, and for its last known node. */
+export const homeCall = defineCall('job.home', readJobRef, objectSchema({ known: flag, where: optional(integer) }));
 
-/** The positions of a job's streams. They are absent if the job has not connected with its home yet, which then takes the positions of the job's node. */
+/** Empty if the job has not connected yet; the home node then adopts the job node's offsets. */
 export type HomePositions = StreamPositions | { readonly input?: never };
 
-/** Asks a job's home how far the job's streams are. */
-export const positionsCall = callOf('job.positions', ofJob, (value): HomePositions => (fields(value, 'an answer').size === 0 ? {} : readPositions(value)));
+/** Asks the home node for the job's stream offsets. */
+export const positionsCall = defineCall('job.positions', readJobRef, (value): HomePositions => (fields(value, 'an answer').size === 0 ? {} : readPositions(value)));
 
-/** Reads a reason for which a job cannot move, and the remedy for its user. `code`, as `cantmove` shows it: socket, device, mlock, realtime... */
-const readObstacle = shape({ code: text, message: text, remedy: text });
-export type Obstacle = ReturnType<typeof readObstacle>;
+/** Parses a migration blocker with its hint (`remedy`). `code`: socket, device, mlock, realtime... */
+const readBlocker = objectSchema({ code: text, message: text, remedy: text });
+export type MigrationBlocker = ReturnType<typeof readBlocker>;
 
-/** Code of the one obstacle that keeps a job from moving, and not from a checkpoint. */
-export const lockObstacle = 'lock';
-/** Most jobs in one message, so that it fits into the 1 MiB of a frame. */
-export const newsMax = 200;
-/** Most obstacles, and most holds, of one job. */
-export const obstaclesMax = 20;
+/** The only blocker that still allows checkpoints. */
+export const lockBlockerCode = 'lock';
+/** Keeps a report within a 1 MiB frame. */
+export const maxJobsPerReport = 200;
+/** Per job; also limits `holds`. */
+export const maxBlockers = 20;
 
-const readNews = shape({
+const readJobStatus = objectSchema({
   id: readJobId,
-  moves: whole,
-  /** Node to which the job is going now. */
-  goingTo: optional(whole),
-  /** Processors that the job wants. */
-  cpu: amount,
-  /** Memory of the job, in bytes. */
-  memory: amount,
-  /** Processor time that the job has used on all nodes, in milliseconds. */
-  used: amount,
-  wishes: inner(readWishes),
-  obstacles: listOf(obstaclesMax, inner(readObstacle)),
+  moves: integer,
+  /** Target of the migration in progress. */
+  goingTo: optional(integer),
+  /** Demand in CPUs. */
+  cpu: nonNegative,
+  /** In bytes. */
+  memory: nonNegative,
+  /** CPU time on all nodes, in milliseconds. */
+  used: nonNegative,
+  wishes: inner(readJobOptions),
+  obstacles: listOf(maxBlockers, inner(readBlocker)),
   /** Other reasons for which the balancer does not move the job now. */
-  holds: listOf(obstaclesMax, text),
-  /** Number of moves from this node that failed, and the reason of the last failure. */
-  attempts: whole,
+  holds: listOf(maxBlockers, text),
+  /** Failed migrations from this node, and the last reason. */
+  attempts: integer,
   failure: optional(text),
-  /** The last decision of that node's balancer about its jobs. */
+  /** The balancer's last decision on that node. */
   thinks: text,
-  /** Reason for which the last attempt at a checkpoint failed. */
+  /** Why the last checkpoint failed. */
   unsaved: optional(text),
-  /** Number of the job's life that this copy belongs to, as in JobSpec. */
-  life: whole,
+  /** This copy's generation, as in JobSpec. */
+  life: integer,
 });
 
-/** The state of a job, as the node where the job runs tells the home: for `where`, `cantmove`, `why` and the like. */
-export type JobNews = ReturnType<typeof readNews>;
+/** Sent to the home node for `where`, `cantmove`, `why` and the like. */
+export type JobStatusReport = ReturnType<typeof readJobStatus>;
 
-/** Tells a home the state of its jobs. The answer names the jobs that the home does not know. */
-export const newsCall = callOf('job.news', shape({ jobs: listOf(newsMax, inner(readNews)) }), shape({ unknown: listOf(newsMax, text) }));
+/** Reports job status to a home node. The reply lists the jobs it does not know. */
+export const jobStatusCall = defineCall('job.news', objectSchema({ jobs: listOf(maxJobsPerReport, inner(readJobStatus)) }), objectSchema({ unknown: listOf(maxJobsPerReport, text) }));
 
-const target: FieldReader<number | 'balance'> = (from, name) => (from.get(name) === 'balance' ? 'balance' : whole(from, name, 1));
+const target: FieldReader<number | 'balance'> = (from, name) => (from.get(name) === 'balance' ? 'balance' : integer(from, name, 1));
 
-/** The home sends a job to a node, or to the node that the balancer prefers. `settled`: the reason for which there was nothing to do. */
-export const goCall = callOf('job.go', shape({ job: readJobId, to: target }), shape({ settled: optional(text) }));
+/** Requests migration to a node or the balancer's choice. `settled`: why none was needed. */
+export const migrateCall = defineCall('job.go', objectSchema({ job: readJobId, to: target }), objectSchema({ settled: optional(text) }));
 
-/** The home of a job calls it back. */
-export const recallCall = callOf('job.recall', ofJob, readNothing);
+/** Recalls a job to its home node. */
+export const recallCall = defineCall('job.recall', readJobRef, readNothing);
 
 /** The user of a job allows or forbids the balancer to move it. */
-export const lockCall = callOf('job.lock', shape({ job: readJobId, locked: flag }), readNothing);
+export const lockCall = defineCall('job.lock', objectSchema({ job: readJobId, locked: flag }), readNothing);
 
 /** The home asks a node to start a new job. */
-export const startCall = callOf('job.start', shape({ spec: inner(readSpec), options: inner(readWishes) }), readNothing);
+export const startCall = defineCall('job.start', objectSchema({ spec: inner(readSpec), options: inner(readJobOptions) }), readNothing);
 
 /** The home asks a node to restore a job from its last checkpoint. */
-export const restoreCall = callOf('job.restore', shape({ spec: inner(readSpec) }), readNothing);
+export const restoreCall = defineCall('job.restore', objectSchema({ spec: inner(readSpec) }), readNothing);
 
-/** Asks a node whether it could restore a job, before the copy that runs is ended. Throws the reason if it could not. */
-export const restorableCall = callOf('job.restorable', restoreCall.question, readNothing);
+/** Checks that a node could restore a job, before the running copy is killed. Throws if not. */
+export const restorableCall = defineCall('job.restorable', restoreCall.readRequest, readNothing);
 
-/** The home asks a node to end its copy of a job, without a word to the user. */
-export const discardCall = callOf('job.discard', shape({ job: readJobId, home: whole }), readNothing);
+/** Kills a node's copy of a job without reporting an exit. */
+export const discardCall = defineCall('job.discard', objectSchema({ job: readJobId, home: integer }), readNothing);
 
-/** The home asks a node to make a checkpoint of a job now. */
-export const checkpointCall = callOf('job.checkpoint', ofJob, readMade);
+/** Requests an immediate checkpoint. */
+export const checkpointCall = defineCall('job.checkpoint', readJobRef, readCheckpointSummary);
 
-const readKeep = shape({
+const readRetainInput = objectSchema({
   job: readJobId,
-  life: whole,
-  /** The offsets from which on the home keeps the job's input and orders, to send them again after a return to a checkpoint. Absent: from now on. */
-  from: optional(inner({ input: whole, control: whole })),
-  /** The checkpoint, if it has been made; the node that asks has made it. */
-  made: optional(inner({ number: wholeIn(1), at: whole, bytes: whole })),
+  life: integer,
+  /** Offsets from which to retain input and control messages for replay. Default: the current ones. */
+  from: optional(inner({ input: integer, control: integer })),
+  /** The caller's checkpoint, once complete. */
+  made: optional(inner({ number: integerIn(1), at: integer, bytes: integer })),
 });
 
-/** The node of a job tells the home of a checkpoint that it is about to make, or has made. */
-export const keepCall = callOf('job.keep', readKeep, readNothing);
+/** Sent to the home node before and after a checkpoint. */
+export const retainInputCall = defineCall('job.keep', readRetainInput, readNothing);

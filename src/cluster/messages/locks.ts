@@ -1,60 +1,59 @@
-// The questions about file locks between the node where a job runs and its home, which keeps them. docs/decisions/job-locks.md
+// File lock RPCs between a job's node and its home node, which holds the locks. See docs/decisions/job-locks.md.
 
-import { flag, text, whole, word } from '../../base/fields.ts';
-import { callOf, readNothing } from './envelope.ts';
-import { type FieldReader, inner, listOf, optional, type Shaped, shape, tested, wordOf } from './shapes.ts';
+import { flag, text, integer, matchingText } from '../../base/fields.ts';
+import { defineCall, readNothing } from './envelope.ts';
+import { type FieldReader, inner, listOf, optional, type InferSchema, objectSchema, refined, enumOf } from './schema.ts';
 
-/** Reads a number that may need 64 bits, and so is written as text. */
-const digits: FieldReader<bigint> = (from, name) => BigInt(word(from, name, /^\d{1,20}$/));
-const position = tested(digits, (value) => value < 2n ** 63n, 'beyond the end of any file');
+/** Parses a 64-bit number encoded as a string. */
+const digits: FieldReader<bigint> = (from, name) => BigInt(matchingText(from, name, /^\d{1,20}$/));
+const position = refined(digits, (value) => value < 2n ** 63n, 'beyond the end of any file');
 
-/** Reads the address under which a root is mounted. A job that moves with an exclusive lock gets a root with an address of its own. */
-export const rootAddress: FieldReader<string> = (from, name) => word(from, name, /^127(?:\.\d{1,3}){3}$/);
+/** Parses a root mount's server address. A job that migrates with an exclusive lock gets a dedicated one. */
+export const rootAddress: FieldReader<string> = (from, name) => matchingText(from, name, /^127(?:\.\d{1,3}){3}$/);
 
 const range = { start: position, end: position, exclusive: flag };
-export const readRange = shape(range);
+export const readRange = objectSchema(range);
 
-/** Returns a value in which each large number is text, as JSON can carry it. */
-export function withDigits(value: unknown): unknown {
+/** Recursively converts bigints to strings for JSON. */
+export function stringifyBigInts(value: unknown): unknown {
   if (typeof value === 'bigint') return String(value);
-  if (Array.isArray(value)) return value.map(withDigits);
-  return typeof value === 'object' && value !== null ? Object.fromEntries(Object.entries(value).map(([name, each]) => [name, withDigits(each)])) : value;
+  if (Array.isArray(value)) return value.map(stringifyBigInts);
+  return typeof value === 'object' && value !== null ? Object.fromEntries(Object.entries(value).map(([name, each]) => [name, stringifyBigInts(each)])) : value;
 }
 
-/** The owner of a lock on the node that asks: the boot of that node, the address of the root, and the kernel's number for the process or open file. */
-export const owner = { boot: text, root: rootAddress, svid: whole };
+/** Identifies a lock owner by boot id, root mount address and the kernel's id for the process or open file. */
+export const lockOwnerFields = { boot: text, root: rootAddress, svid: integer };
 
 const request = {
-  ...owner,
-  /** The file's handle of NFS, in hex. */
-  handle: (from, name) => word(from, name, /^[0-9a-f]{48}$/),
-  act: wordOf(['lock', 'unlock', 'test']),
+  ...lockOwnerFields,
+  /** NFS file handle, in hex. */
+  handle: (from, name) => matchingText(from, name, /^[0-9a-f]{48}$/),
+  act: enumOf(['lock', 'unlock', 'test']),
   ...range,
 } satisfies Record<string, FieldReader<unknown>>;
-export type LockRequest = Shaped<typeof request>;
+export type LockRequest = InferSchema<typeof request>;
 
-/** `stale`: the file is gone. `failed`: the home cannot take the lock. `conflict`: the lock that is in the way of a test. */
-const readOutcome = shape({ outcome: wordOf(['granted', 'denied', 'stale', 'failed']), conflict: optional(inner(range)) });
+/** `stale`: the file is gone. `failed`: the home node cannot take the lock. `conflict`: the lock found by a test. */
+const readOutcome = objectSchema({ outcome: enumOf(['granted', 'denied', 'stale', 'failed']), conflict: optional(inner(range)) });
 export type LockOutcome = ReturnType<typeof readOutcome>;
 
-/** Asks a home to take, free or test a lock. The home never waits for a lock, and a question may be asked twice. */
-export const fileLockCall = callOf('locks.do', shape(request), readOutcome);
+/** Takes, releases or tests a lock. Non-blocking and idempotent. */
+export const fileLockCall = defineCall('locks.do', objectSchema(request), readOutcome);
 
-/** Most locks that a home keeps for all its jobs. */
-export const locksMax = 4096;
+export const maxLocksPerHome = 4096;
 
-const passing = {
-  /** The address of the root on which the job will be restored. */
+const handoverFields = {
+  /** Lock successor: the root mount address on which the job will be restored. */
   heir: rootAddress,
-  /** The exclusive locks that the home keeps for the job: by the root, the file's number there, and the first byte. */
-  kept: listOf(locksMax, inner({ root: rootAddress, file: digits, start: position })),
-  /** The descriptors by which the job itself has an exclusive flock(2), if it is at home. */
-  own: listOf(locksMax, inner({ pid: whole, fd: whole })),
+  /** The job's exclusive locks in the keeper, by root mount, inode and first byte. */
+  kept: listOf(maxLocksPerHome, inner({ root: rootAddress, file: digits, start: position })),
+  /** Descriptors with an exclusive flock(2), if the job is on its home node. */
+  own: listOf(maxLocksPerHome, inner({ pid: integer, fd: integer })),
 };
-export type Passing = Shaped<typeof passing>;
+export type LockHandover = InferSchema<typeof handoverFields>;
 
-/** Tells a home that a job stands for a move, and that its next copy may take its exclusive locks while this copy still has them. */
-export const passCall = callOf('locks.pass', shape(passing), readNothing);
+/** Allows a frozen job's next copy to take its exclusive locks while this copy still holds them. */
+export const lockHandoverCall = defineCall('locks.pass', objectSchema(handoverFields), readNothing);
 
-/** Asks a node in which boot it is. Agents that keep no locks do not know this question. */
-export const bootCall = callOf('locks.boot', () => ({}), shape({ boot: text }));
+/** Queries a node's boot id. Unsupported by agents without locking. */
+export const bootCall = defineCall('locks.boot', () => ({}), objectSchema({ boot: text }));

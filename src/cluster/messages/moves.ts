@@ -1,25 +1,23 @@
-// The messages of a move: its handshake, and the two streams that carry the job, `move` and `pages`.
-// cluster/balancing/handshake.ts has the rules of the handshake; each step goes over the link as a question.
+// Migration messages: the handshake RPC (rules in cluster/balancing/handshake.ts) and the `move` and `pages` streams.
 
-import { amount, fields, flag, oneOf, signed, text, whole } from '../../base/fields.ts';
+import { nonNegative, fields, flag, oneOf, signed, text, integer } from '../../base/fields.ts';
 import type { MoveMessage } from '../balancing/handshake.ts';
 import { refusalReasons } from '../balancing/job-admission.ts';
 import { moveReasons } from '../balancing/situation.ts';
 import { readJobId } from '../job-id.ts';
-import { callOf, readNothing } from './envelope.ts';
+import { defineCall, readNothing } from './envelope.ts';
 import { nodeId, readSpec } from './job-spec.ts';
-import { readLuggage, readPositions, readVersions } from './luggage.ts';
-import { inner, listOf, optional, shape, tested, textUpTo, wholeIn, withDefault, wordOf } from './shapes.ts';
+import { readJobMetadata, readPositions, readVersions } from './job-metadata.ts';
+import { inner, listOf, optional, objectSchema, refined, textUpTo, integerIn, withDefault, enumOf } from './schema.ts';
 
-/** Most characters of a sentence for people, and of an error's code. */
-const [sentenceMax, codeMax] = [1000, 64];
+const [maxMessageLength, maxCodeLength] = [1000, 64];
 
-const move = inner({ from: nodeId, incarnation: whole, serial: wholeIn(1) });
+const move = inner({ from: nodeId, incarnation: integer, serial: integerIn(1) });
 
 const offered = inner({
-  job: inner({ id: readJobId, home: nodeId, cpu: amount, memory: amount, traffic: inner({ node: nodeId, ratio: amount }) }),
-  source: inner({ id: nodeId, cpus: wholeIn(1), speed: amount, wanted: amount, memory: inner({ total: amount, usable: signed }) }),
-  reason: wordOf(moveReasons),
+  job: inner({ id: readJobId, home: nodeId, cpu: nonNegative, memory: nonNegative, traffic: inner({ node: nodeId, ratio: nonNegative }) }),
+  source: inner({ id: nodeId, cpus: integerIn(1), speed: nonNegative, wanted: nonNegative, memory: inner({ total: nonNegative, usable: signed }) }),
+  reason: enumOf(moveReasons),
   nodes: nodeId,
 });
 
@@ -30,53 +28,53 @@ function readMessage(value: unknown): MoveMessage {
   return kind === 'refuse' ? { kind, move: move(from, 'move'), why: oneOf(from, 'why', refusalReasons) } : { kind, move: move(from, 'move') };
 }
 
-/** Tells the other side the next step of the handshake. An offer has the `versions` of the source, and a refusal may have its reason as a `detail`. */
-export const moveCall = callOf(
+/** Sends one handshake step. An offer carries the source's `versions`; a refusal may carry a `detail`. */
+export const moveCall = defineCall(
   'move',
-  shape({ message: inner(readMessage), versions: optional(inner(readVersions)), detail: optional(textUpTo(sentenceMax)) }),
+  objectSchema({ message: inner(readMessage), versions: optional(inner(readVersions)), detail: optional(textUpTo(maxMessageLength)) }),
   readNothing,
 );
 
-/** Purpose of the stream that brings a job: its header, then lines and images. */
+/** The main migration stream: a header, then JSON lines and images. */
 export const movePurpose = 'move';
-export const readMoveHeader = shape({ move, spec: inner(readSpec), luggage: inner(readLuggage) });
+export const readMoveHeader = objectSchema({ move, spec: inner(readSpec), luggage: inner(readJobMetadata) });
 export type MoveHeader = ReturnType<typeof readMoveHeader>;
 
-/** Purpose of each stream that brings pages of the job's memory. */
+/** The streams that carry memory pages. */
 export const pagesPurpose = 'pages';
-export const readPagesHeader = shape({ move });
+export const readPagesHeader = objectSchema({ move });
 export type PagesHeader = ReturnType<typeof readPagesHeader>;
 
-/** Most bytes of the packed images: some 100 kB for most jobs, more for a job with thousands of mappings or files. */
-export const imagesMax = 64 * 2 ** 20;
+/** Typically some 100 kB; more with thousands of mappings or files. */
+export const maxPackedImagesBytes = 64 * 2 ** 20;
 
-/** Returns true for a name that criu gives to images; none contains a directory. */
+/** Accepts CRIU image names, which never contain a directory. */
 export function isImageName(name: string): boolean {
   return /^[A-Za-z0-9_][A-Za-z0-9._-]{0,254}$/.test(name);
 }
 
 /** Reads the line that comes before the images of a frozen job. */
-export const readImagesHead = shape({
+export const readImagesHead = objectSchema({
   positions: inner(readPositions),
   /** Length of the packed images, in bytes. */
-  images: wholeIn(0, imagesMax),
+  images: integerIn(0, maxPackedImagesBytes),
   /** Length of the input that the job had not read, in bytes. A pipe holds 64 KiB, and 1 MiB at most (pipe(7)). */
-  unread: wholeIn(0, 2 * 2 ** 20),
-  /** The images that follow after that, one by one: as many as this line has room for. */
-  large: withDefault(listOf(500, inner({ name: tested(text, isImageName, 'no name of an image'), bytes: whole })), []),
+  unread: integerIn(0, 2 * 2 ** 20),
+  /** Images streamed individually afterwards. The line length limits their number. */
+  large: withDefault(listOf(500, inner({ name: refined(text, isImageName, 'no name of an image'), bytes: integer })), []),
 });
 export type ImagesHead = ReturnType<typeof readImagesHead>;
 
-const readFailure = shape({ code: textUpTo(codeMax), why: textUpTo(sentenceMax) });
+const readFailure = objectSchema({ code: textUpTo(maxCodeLength), why: textUpTo(maxMessageLength) });
 
-/** The answer of the target on the stream of a move: a step succeeded, or the reason why it failed. */
+/** The target's result for one migration step. */
 export type Progress = { readonly ok: true } | ({ readonly ok: false } & ReturnType<typeof readFailure>);
 
 export function readProgress(value: unknown): Progress {
   return flag(fields(value, 'an answer'), 'ok') ? { ok: true } : { ok: false, ...readFailure(value) };
 }
 
-/** Returns the answer as a line of JSON, cut to the lengths that `readProgress` takes. */
+/** Encodes a JSON line, truncated to the limits of `readProgress`. */
 export function progressLine(progress: Progress): string {
-  return `${JSON.stringify(progress.ok ? progress : { ...progress, code: progress.code.slice(0, codeMax), why: progress.why.slice(0, sentenceMax) })}\n`;
+  return `${JSON.stringify(progress.ok ? progress : { ...progress, code: progress.code.slice(0, maxCodeLength), why: progress.why.slice(0, maxMessageLength) })}\n`;
 }

@@ -1,17 +1,14 @@
 // Writes and reads the frames between a job and its home: kind, channel, length, offset, bytes.
 import { WireError } from '../../base/errors.ts';
 
-/**
- * Channels between a job and its home. `input` and `control` go to the job: its input, and orders such as signals. The others come from the job: its output,
- * its errors, and events such as its end.
- */
+/** To the job: `input` and `control` (e.g. signals). From the job: `output`, `errors` and `events` (e.g. exit). */
 export const channelNames = ['input', 'control', 'output', 'errors', 'events'] as const;
 export type Channel = (typeof channelNames)[number];
 
 export type StreamFrame =
   /** Bytes of a channel from `offset` on. */
   | { readonly kind: 'data'; readonly channel: Channel; readonly offset: number; readonly bytes: Buffer }
-  /** Offsets up to which the receiver has received and used the channel. The first such frame on a connection says where the sender goes on. */
+  /** Acknowledges received and consumed offsets. The first on a connection tells the sender where to resume. */
   | { readonly kind: 'have'; readonly channel: Channel; readonly received: number; readonly used: number }
   | { readonly kind: 'end'; readonly channel: Channel; readonly offset: number }
   /** The receiver does not read this channel any more. */
@@ -21,8 +18,8 @@ export type StreamFrame =
 
 const kinds = ['data', 'have', 'end', 'gone', 'unknown'] as const;
 const headBytes = 14;
-/** Most bytes in one frame. A full pipe takes several frames, so that frames of other channels can come in between. */
-export const pieceMax = 16 * 1024;
+/** Smaller than a pipe, so that channels interleave. */
+export const maxFramePayloadBytes = 16 * 1024;
 
 export function encodeStreamFrame(frame: StreamFrame): Buffer {
   const bytes = frame.kind === 'data' ? frame.bytes : Buffer.alloc(frame.kind === 'have' ? 8 : 0);
@@ -35,8 +32,8 @@ export function encodeStreamFrame(frame: StreamFrame): Buffer {
   return Buffer.concat([head, bytes]);
 }
 
-/** Returns a function that cuts a stream into frames, and that throws `WireError` `job.frame`. */
-export function streamFrames(): (chunk: Buffer) => readonly StreamFrame[] {
+/** Returns an incremental decoder that throws `WireError` `job.frame`. */
+export function streamFrameDecoder(): (chunk: Buffer) => readonly StreamFrame[] {
   let rest: Buffer = Buffer.alloc(0);
   return (chunk) => {
     rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
@@ -44,7 +41,7 @@ export function streamFrames(): (chunk: Buffer) => readonly StreamFrame[] {
     for (;;) {
       if (rest.length < headBytes) return found;
       const length = rest.readUInt32BE(2);
-      if (length > pieceMax) throw new WireError('job.frame', 2, `a frame of ${length} bytes`);
+      if (length > maxFramePayloadBytes) throw new WireError('job.frame', 2, `a frame of ${length} bytes`);
       if (rest.length < headBytes + length) return found;
       found.push(readFrame(rest, length));
       rest = rest.subarray(headBytes + length);

@@ -1,8 +1,8 @@
-// Keeps which client has which dynamic address, and turns the lease journal into that and back.
+// Maps dynamic addresses to clients, and converts that state to and from the lease journal.
 import { ipv4Number } from '../../base/addresses.ts';
-import type { Pool } from '../questions.ts';
+import type { Pool } from '../callbacks.ts';
 import type { LeaseEntry } from './lease-entry.ts';
-import { busyUntil, type LeaseView, leaseLine, leaseView, letGo, type Owner, PoolAddresses, type Slot, type Slots } from './lease-pool.ts';
+import { busyUntil, type LeaseView, leaseLine, leaseView, clearOffer, type Owner, PoolAddresses, type Slot, type Slots } from './lease-pool.ts';
 
 export class LeaseBook {
   readonly slots: Slots = new Map();
@@ -15,29 +15,29 @@ export class LeaseBook {
     return owned;
   }
 
-  /** Gives the address to `owner`, who loses any other address of this pool. */
+  /** Assigns the address to `owner`, freeing its previous one in this pool. */
   assign(slot: Slot, pool: PoolAddresses, owner: Owner, end: number, now: number): void {
     const before = pool.clients.get(owner.key);
     if (before !== undefined && before !== slot) this.vacate(before, now);
     disown(slot);
     slot.owner = owner;
     slot.leaseEnd = end;
-    letGo(slot);
+    clearOffer(slot);
     pool.clients.set(owner.key, slot);
-    pool.settle(slot, now);
+    pool.requeue(slot, now);
   }
 
   /** Takes the address from its owner. */
   vacate(slot: Slot, now: number): void {
     disown(slot);
     slot.leaseEnd = Math.min(slot.leaseEnd, now);
-    letGo(slot);
-    slot.pool.settle(slot, now);
+    clearOffer(slot);
+    slot.pool.requeue(slot, now);
   }
 
-  /** Applies one line of the journal. All lines are applied in the order in which they were written, before the book is used. */
+  /** Applies one journal entry. Replay all entries in order before use. */
   replay(entry: LeaseEntry): void {
-    const pool = this.named(entry.net);
+    const pool = this.poolByName(entry.net);
     if ('declined' in entry) {
       const slot = pool.claim(ipv4Number(entry.declined));
       slot.avoid = 'declined';
@@ -50,10 +50,7 @@ export class LeaseBook {
     this.assign(pool.claim(ipv4Number(lease)), pool, owner, end ?? Number.POSITIVE_INFINITY, at);
   }
 
-  /**
-   * Returns the lines of a shorter journal with the same content. The book may change while the lines are taken: later lines about what changed follow in the
-   * journal, and each line gives the whole state of its address.
-   */
+  /** Yields a compacted journal. Concurrent changes are safe: they are appended later, and each entry holds an address's full state. */
   *lines(now: number): Iterable<LeaseEntry> {
     for (const slot of this.slots.values()) {
       const { owner, address, pool, avoid, avoidUntil } = slot;
@@ -62,24 +59,24 @@ export class LeaseBook {
     }
   }
 
-  /** Lists every address that has or had an owner, or is avoided, in the order of the addresses. */
+  /** Lists current, past and quarantined leases, sorted by address. */
   list(now: number): readonly LeaseView[] {
     const shown = [...this.slots.values()].filter((slot) => slot.owner !== undefined || busyUntil(slot) > now);
     return shown.sort((a, b) => a.number - b.number).map((slot) => leaseView(slot, now));
   }
 
   addresses(pool: Pool, now: number): PoolAddresses {
-    const addresses = this.named(pool.name);
+    const addresses = this.poolByName(pool.name);
     addresses.configure(pool, now);
     return addresses;
   }
 
-  private named(name: string): PoolAddresses {
+  private poolByName(name: string): PoolAddresses {
     const known = this.pools.get(name);
     if (known !== undefined) return known;
-    const made = new PoolAddresses(name, this.slots);
-    this.pools.set(name, made);
-    return made;
+    const created = new PoolAddresses(name, this.slots);
+    this.pools.set(name, created);
+    return created;
   }
 }
 

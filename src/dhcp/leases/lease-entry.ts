@@ -1,4 +1,4 @@
-// The lines of the lease journal. Each gives the whole state of one address, so the last line about it counts.
+// Lease journal entries. Each holds an address's full state, so the last one wins.
 import { type Ipv4, type Mac, parseIpv4, parseMac } from '../../base/addresses.ts';
 
 /** The address `lease` of network `net` was leased to the client `key`. Times are lease time in milliseconds. */
@@ -9,13 +9,13 @@ export interface LeaseLine {
   readonly mac?: Mac | undefined;
   readonly host?: string | undefined;
   readonly at: number;
-  /** End of the lease; null for a lease without end. */
+  /** null for an infinite lease. */
   readonly end: number | null;
-  /** True if the lease ended because its owner gave it back. */
+  /** The client sent DHCPRELEASE. */
   readonly released?: true;
 }
 
-/** A client found the address `declined` in use. The address belongs to nobody and is not given before `end`. */
+/** A client found the address in use. It is quarantined until `end`. */
 export interface DeclineLine {
   readonly declined: Ipv4;
   readonly net: string;
@@ -25,7 +25,7 @@ export interface DeclineLine {
 
 export type LeaseEntry = LeaseLine | DeclineLine;
 
-/** Reads one line; returns undefined if the value is no line of a lease journal. */
+/** Returns undefined for an invalid entry. */
 export function parseLeaseEntry(value: unknown): LeaseEntry | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
   const field = (name: string): unknown => Reflect.get(value, name);

@@ -1,10 +1,9 @@
-// Keeps the addresses of one pool in the order in which they are given away (RFC 2131 section 4.3.1).
-// Addresses that were never used go first, then those that were unused for longest.
+// Orders a pool's addresses for allocation: never used first, then least recently used (RFC 2131 section 4.3.1).
 
 import type { Ipv4, Mac } from '../../base/addresses.ts';
 import { ipv4FromNumber, ipv4Number, looksReserved } from '../../base/addresses.ts';
 import { Heap, type HeapItem } from '../../base/heap.ts';
-import type { Pool } from '../questions.ts';
+import type { Pool } from '../callbacks.ts';
 import type { LeaseLine } from './lease-entry.ts';
 
 export interface Owner {
@@ -13,14 +12,14 @@ export interface Owner {
   readonly hostName: string | undefined;
   /** Time at which the owner got or renewed the lease. */
   readonly since: number;
-  /** True if the owner gave the lease back. */
+  /** The owner sent DHCPRELEASE. */
   readonly released: boolean;
 }
 
-/** Reason why an address is avoided that nobody has leased: its client or a probe found it in use, or another server gave it. */
+/** Why an address is quarantined: a client declined it, a probe got a reply, or another server assigned it. */
 export type AvoidReason = 'declined' | 'answers' | 'elsewhere';
 
-/** One address. Times are in milliseconds, and -Infinity for what never was. After each change the pool has to `settle` the slot. */
+/** Times are in milliseconds; -Infinity means never. Call the pool's `requeue` after each change. */
 export interface Slot extends HeapItem {
   readonly number: number;
   readonly address: Ipv4;
@@ -33,7 +32,7 @@ export interface Slot extends HeapItem {
   heldUntil: number;
   avoid: AvoidReason | undefined;
   avoidUntil: number;
-  /** Time of the last probe that found nobody at the address. */
+  /** When a probe last found the address unused. */
   probedAt: number;
   isProbing: boolean;
   /** Queue of the pool that the slot is in. */
@@ -62,7 +61,7 @@ function newSlot(pool: PoolAddresses, number: number): Slot {
 }
 
 /** Ends the offer of an address. */
-export function letGo(slot: Slot): void {
+export function clearOffer(slot: Slot): void {
   slot.heldBy = undefined;
   slot.heldUntil = never;
 }
@@ -93,7 +92,7 @@ export function leaseLine({ address, pool, leaseEnd }: Slot, { key, mac, hostNam
   };
 }
 
-/** One address as people and programs are shown it. */
+/** A lease as shown in listings. */
 export interface LeaseView {
   readonly address: Ipv4;
   readonly network: string;
@@ -104,7 +103,7 @@ export interface LeaseView {
   readonly hostName: string | undefined;
   /** Time in milliseconds since the epoch. */
   readonly since: number | undefined;
-  /** Time at which the lease ends or ended, or the address is used again; `Infinity` for a lease without end. */
+  /** End of the lease or quarantine; `Infinity` for an infinite lease. */
   readonly until: number;
 }
 
@@ -122,22 +121,19 @@ interface Offer extends HeapItem {
   readonly at: number;
 }
 
-/** Number of addresses that one pool remembers, at some 400 bytes each. A larger pool gives the oldest again before it gives new ones. */
-const slotsMax = 262_144;
+/** Addresses tracked per pool, about 400 bytes each. Beyond this, old addresses are reused. */
+const maxSlots = 262_144;
 
-/** Number of offers that a pool remembers: sixteen for each of 1,000 machines that boot at once. A flood pushes out the oldest. */
-const offersMax = 16_384;
+/** Sixteen offers for each of 1,000 machines booting at once. A flood evicts the oldest. */
+const maxOffers = 16_384;
 
-/**
- * Time for which an offer is remembered that was not taken, in milliseconds: a client repeats its REQUEST for a minute (RFC 2131 4.1: after 4, 8, 16 and 32
- * s).
- */
-const offerMemory = 120_000;
+/** Clients retransmit a REQUEST for a minute (RFC 2131 4.1: after 4, 8, 16 and 32 s). */
+const offerTtlMs = 120_000;
 
-/** Time for which a probe without an answer counts, in milliseconds. In a longer time machines with an address of their own may have come. */
-const probeMemory = 600_000;
+/** Probe results expire, since statically configured machines may appear. */
+const probeTtlMs = 600_000;
 
-/** Rank of the first address that was never leased. Such ranks are negative, so these addresses come before all that were leased. */
+/** Base rank of never-leased addresses. Negative, so they sort first. */
 const freshRank = -(2 ** 32);
 
 /** All known addresses of all pools, by number. */
@@ -154,13 +150,13 @@ export class PoolAddresses {
   private pool: Pool | undefined;
   private low = 0;
   private high = -1;
-  /** Next address that was never looked at: every address below has a slot or is reserved. */
+  /** Next unvisited address. All lower ones have a slot or are reserved. */
   private cursor = 0;
-  /** Free addresses that are in neither of the next two queues, by the time at which each became or becomes free. */
+  /** Addresses in neither `held` nor `clean`, ordered by when they become free. */
   private readonly free = new Heap<Slot>();
-  /** Addresses that are free but for an offer, by the age of the offer. */
+  /** Addresses held by an offer, oldest first. */
   private readonly held = new Heap<Slot>();
-  /** Free addresses at which a probe found nobody, in the order of `free`. */
+  /** Free addresses that a probe found unused, ordered like `free`. */
   private readonly clean = new Heap<Slot>();
   private readonly offers = new Map<string, Offer>();
   private readonly offersByAge = new Heap<Offer>();
@@ -171,7 +167,7 @@ export class PoolAddresses {
     this.slots = slots;
   }
 
-  /** Takes over the pool as farm.yaml has it now. A change costs a pass over all slots; a new `isReserved` function shows that there was one. */
+  /** Applies the current configuration. A new range or `isReserved` function triggers a pass over all slots. */
   configure(pool: Pool, now: number): void {
     const old = this.pool;
     this.pool = pool;
@@ -181,18 +177,18 @@ export class PoolAddresses {
     this.cursor = this.low;
     for (const slot of this.slots.values()) {
       if (this.spans(slot.number)) this.adopt(slot);
-      if (slot.pool === this) this.settle(slot, now);
+      if (slot.pool === this) this.requeue(slot, now);
     }
   }
 
-  /** Returns the slot of an address that the journal names, made if there is none, and moves it here from the pool that had it. */
+  /** Gets or creates the slot for a journaled address and moves it into this pool. */
   claim(number: number): Slot {
     const slot = this.slots.get(number) ?? this.open(number);
     this.adopt(slot);
     return slot;
   }
 
-  /** Moves a slot here from another pool, whose range was changed. The lease lasts, and its owner is known here unless he has another address here. */
+  /** Moves a slot from another pool after a range change. The lease stays valid; its owner is rekeyed if it already has an address here. */
   private adopt(slot: Slot): void {
     const { pool: before, owner } = slot;
     if (before === this) return;
@@ -223,17 +219,17 @@ export class PoolAddresses {
     return slot.pool === this && this.spans(slot.number) && this.pool?.isReserved(slot.address) === false;
   }
 
-  /** Returns true if a client that never had the address may get it. */
-  isGivable(number: number): boolean {
+  /** Whether a new client may be given the address. */
+  isAllocatable(number: number): boolean {
     return this.pool !== undefined && !looksReserved(this.pool.subnet, number);
   }
 
-  /** Returns the slot of an address, made if there is none; undefined if the address is not of this pool, or no more can be remembered. */
+  /** Gets or creates a slot; undefined if the address is outside this pool or `maxSlots` is reached. */
   slot(number: number): Slot | undefined {
     if (!this.spans(number)) return undefined;
     const known = this.slots.get(number);
     if (known !== undefined) return known.pool === this ? known : undefined;
-    return this.size < slotsMax ? this.open(number) : undefined;
+    return this.size < maxSlots ? this.open(number) : undefined;
   }
 
   private open(number: number): Slot {
@@ -243,8 +239,8 @@ export class PoolAddresses {
     return slot;
   }
 
-  /** Puts a slot into the queue that it belongs in. To be called after every change of a slot. */
-  settle(slot: Slot, now: number): void {
+  /** Moves a slot to the right queue. Call after every change to it. */
+  requeue(slot: Slot, now: number): void {
     this.dequeue(slot);
     if (slot.isProbing || !this.spans(slot.number)) return;
     const busy = busyUntil(slot);
@@ -262,28 +258,28 @@ export class PoolAddresses {
     slot.queue = undefined;
   }
 
-  /** Puts a free slot into the queue of addresses at which a probe found nobody. */
+  /** Moves a free slot to `clean`. */
   keepClean(slot: Slot): void {
     this.dequeue(slot);
     this.enqueue(slot, this.clean, freeRank(slot));
   }
 
   isClean(slot: Slot, now: number): boolean {
-    return slot.probedAt + probeMemory > now;
+    return slot.probedAt + probeTtlMs > now;
   }
 
-  /** Takes a free address at which a probe found nobody lately. The caller has to settle the slot. */
+  /** Takes an address recently probed as unused. The caller must requeue the slot. */
   takeClean(now: number): Slot | undefined {
     for (let slot = this.clean.first(); slot !== undefined; slot = this.clean.first()) {
-      if (!this.isClean(slot, now)) this.settle(slot, now);
+      if (!this.isClean(slot, now)) this.requeue(slot, now);
       else if (this.take(slot)) return slot;
     }
     return undefined;
   }
 
-  /** Takes the free address that was unused for longest, except those kept in `clean`. */
+  /** Takes the least recently used free address outside `clean`. */
   takeFree(now: number): Slot | undefined {
-    for (let slot = this.held.first(); slot !== undefined && slot.heldUntil <= now; slot = this.held.first()) this.settle(slot, now);
+    for (let slot = this.held.first(); slot !== undefined && slot.heldUntil <= now; slot = this.held.first()) this.requeue(slot, now);
     for (let slot = this.free.first(); slot !== undefined && slot.rank <= now; slot = this.free.first()) {
       const untouched = slot.rank < 0 ? undefined : this.takeUntouched();
       if (untouched !== undefined) return untouched;
@@ -293,14 +289,14 @@ export class PoolAddresses {
   }
 
   private takeUntouched(): Slot | undefined {
-    while (this.cursor <= this.high && this.size < slotsMax) {
+    while (this.cursor <= this.high && this.size < maxSlots) {
       const number = this.cursor++;
-      if (!this.slots.has(number) && this.isGivable(number) && this.pool?.isReserved(ipv4FromNumber(number)) === false) return this.open(number);
+      if (!this.slots.has(number) && this.isAllocatable(number) && this.pool?.isReserved(ipv4FromNumber(number)) === false) return this.open(number);
     }
     return undefined;
   }
 
-  /** Takes the address with the oldest offer that was not taken: in a flood of DISCOVERs no other is left. */
+  /** Takes the address of the oldest pending offer, as a last resort in a DISCOVER flood. */
   takeHeld(): Slot | undefined {
     for (let slot = this.held.first(); slot !== undefined; slot = this.held.first()) {
       if (this.take(slot)) return slot;
@@ -308,33 +304,33 @@ export class PoolAddresses {
     return undefined;
   }
 
-  /** Takes the slot out of its queue. Returns false for an address that nobody new may have, which then stays out of every queue until farm.yaml changes. */
+  /** Dequeues the slot. Returns false if it is not allocatable; it then stays unqueued until farm.yaml changes. */
   private take(slot: Slot): boolean {
     this.dequeue(slot);
-    return this.isGivable(slot.number) && this.allows(slot);
+    return this.isAllocatable(slot.number) && this.allows(slot);
   }
 
-  /** Returns the address that the client was offered. The offer holds until somebody leases the address, even if others were offered it since. */
+  /** Returns the client's offer. It stays valid until the address is leased, even if offered to others since. */
   offered(key: string): Slot | undefined {
     return this.offers.get(key)?.slot;
   }
 
-  /** Notes an offer, and forgets those that are too old or too many. */
-  remember(key: string, slot: Slot, now: number): void {
-    this.forget(key);
+  /** Also evicts expired and excess offers. */
+  recordOffer(key: string, slot: Slot, now: number): void {
+    this.dropOffer(key);
     const offer: Offer = { key, slot, at: now, rank: 0, place: 0 };
     this.offers.set(key, offer);
     this.offersByAge.push(offer, this.offersMade++);
     for (let oldest = this.offersByAge.first(); oldest !== undefined; oldest = this.offersByAge.first()) {
-      if (this.offers.size <= offersMax && oldest.at + offerMemory > now) break;
-      this.forget(oldest.key);
+      if (this.offers.size <= maxOffers && oldest.at + offerTtlMs > now) break;
+      this.dropOffer(oldest.key);
       if (oldest.slot.heldBy !== oldest.key || isLeased(oldest.slot, now)) continue;
-      letGo(oldest.slot);
-      oldest.slot.pool.settle(oldest.slot, now);
+      clearOffer(oldest.slot);
+      oldest.slot.pool.requeue(oldest.slot, now);
     }
   }
 
-  forget(key: string): void {
+  dropOffer(key: string): void {
     const offer = this.offers.get(key);
     if (offer === undefined) return;
     this.offers.delete(key);

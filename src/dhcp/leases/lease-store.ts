@@ -1,15 +1,14 @@
-// Keeps dynamic leases on disk, so that they survive a crash: lease-table.ts with a journal, a clock and probes.
-// docs/decisions/leases.md has the reasons.
+// Crash-safe lease storage: wraps lease-table.ts with a journal, a clock and probes. See docs/decisions/leases.md.
 import type { Ipv4 } from '../../base/addresses.ts';
-import { fullBudget, spend } from '../../base/budget.ts';
+import { fullBudget, spendToken } from '../../base/log-budget.ts';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, sentence } from '../../base/errors.ts';
-import { Journal, readJournal } from '../../base/journal.ts';
+import { FarmError, errorMessage } from '../../base/errors.ts';
+import { Journal, readJournal } from '../../base/journal/journal.ts';
 import type { Log } from '../../base/log.ts';
-import type { LeaseClaim, LeaseGrant, LeaseOffer, Leases, Pool } from '../questions.ts';
+import type { LeaseClaim, LeaseGrant, LeaseOffer, Leases, Pool } from '../callbacks.ts';
 import { type LeaseEntry, parseLeaseEntry } from './lease-entry.ts';
 import type { LeaseView } from './lease-pool.ts';
-import { LeaseTable, quarantine } from './lease-table.ts';
+import { LeaseTable, quarantineMs } from './lease-table.ts';
 import { advanceLeaseTime, type LeaseTime, leaseNow, startLeaseTime } from './lease-time.ts';
 import type { Prober } from './prober.ts';
 
@@ -20,30 +19,30 @@ export interface LeaseStoreOptions {
   readonly path: string;
   readonly log: Log;
   readonly clock: Clock;
-  /** Returns milliseconds since any fixed moment, by a clock that nobody sets: `performance.now`. */
+  /** Monotonic clock in milliseconds, such as `performance.now`. */
   readonly elapsed: () => number;
-  /** Probes addresses before they are given; closed with the store. Without a prober addresses are given unprobed. */
+  /** Checks addresses before allocation, if set. Closed with the store. */
   readonly prober?: Prober;
 }
 
-/** The journal is rewritten when it has this many lines for each address with an owner, and more bytes than the floor. */
+/** Compact above this many lines per owned address, once the journal exceeds `minCompactBytes`. */
 const compactGrowth = 4;
-const compactFloor = 1 << 20;
+const minCompactBytes = 1 << 20;
 
-/** Pause before a journal that could not be written is tried again, in milliseconds: each try may write all of it. */
-const retryPause = 5_000;
+/** Delay after a write failure. Each retry may rewrite the whole journal. */
+const retryDelayMs = 5_000;
 
-/** Smallest step back of the clock that is logged, in milliseconds: two clocks that are compared jitter by one. */
-const toldStep = 1_000;
+/** Smaller backward steps are not logged, since comparing two clocks jitters by 1 ms. */
+const minLoggedClockStepMs = 1_000;
 
 interface Replayed {
   readonly table: LeaseTable;
   readonly lines: number;
-  /** Latest lease time that the journal mentions as past. */
+  /** Latest past timestamp in the journal, in lease time. */
   readonly last: number | undefined;
 }
 
-/** Reads the journal and opens it for writing. Throws `journal.damaged`, and `leases.damaged` for a line that is no lease. */
+/** Replays the journal and opens it for writing. Throws `journal.damaged`, or `leases.damaged` for an invalid entry. */
 export function openLeases(options: LeaseStoreOptions): LeaseStore {
   return new LeaseStore(options);
 }
@@ -56,10 +55,10 @@ export class LeaseStore implements Leases {
   private readonly bounded: { readonly log: Log };
   /** Number of lines in the journal. */
   private lines: number;
-  /** Changes of this turn of the event loop, which go into the journal with one write. */
+  /** Changes from this event loop iteration, batched into one write. */
   private pending: LeaseEntry[] = [];
   private rewriting: Promise<void> | undefined;
-  /** True if the file lacks some of what is in memory, until it is rewritten. */
+  /** The file is missing changes and must be rewritten. */
   private isBehind = false;
   private retryAt = Number.NEGATIVE_INFINITY;
   private isClosed = false;
@@ -72,55 +71,50 @@ export class LeaseStore implements Leases {
     const { table, lines, last } = replay.result();
     this.table = table;
     this.time = startLeaseTime(clock.now(), elapsed(), last);
-    this.bounded = { log: boundedLog(options.log, leaseNow(this.time), () => leaseNow(this.time)) };
+    this.bounded = { log: rateLimitedLog(options.log, leaseNow(this.time), () => leaseNow(this.time)) };
     this.lines = lines;
   }
 
-  /**
-   * Makes a pool known and has its first free addresses probed, so that the first client need not wait. To be called at the start and when farm.yaml changes.
-   */
+  /** Registers a pool and probes ahead, so the first client need not wait. Call at startup and when farm.yaml changes. */
   async prepare(pool: Pool): Promise<void> {
     await this.options.prober?.open(pool.name);
-    if (!this.isClosed) this.act((now) => this.table.prepare(pool, now));
+    if (!this.isClosed) this.applyRule((now) => this.table.prepare(pool, now));
   }
 
   offer(claim: LeaseClaim): LeaseOffer {
-    return this.act((now) => this.table.offer(claim, now));
+    return this.applyRule((now) => this.table.offer(claim, now));
   }
 
   offered(claim: LeaseClaim): Ipv4 | undefined {
-    return this.act((now) => this.table.offered(claim, now));
+    return this.applyRule((now) => this.table.offered(claim, now));
   }
 
   request(claim: LeaseClaim & { readonly address: Ipv4 }): LeaseGrant {
-    return this.act((now) => this.table.request(claim, now));
+    return this.applyRule((now) => this.table.request(claim, now));
   }
 
   release(claim: LeaseClaim & { readonly address: Ipv4 }): boolean {
-    return this.act((now) => this.table.release(claim, now));
+    return this.applyRule((now) => this.table.release(claim, now));
   }
 
   decline(claim: LeaseClaim & { readonly address: Ipv4 }): boolean {
-    return this.act((now) => this.table.decline(claim, now));
+    return this.applyRule((now) => this.table.decline(claim, now));
   }
 
-  overheard(address: Ipv4, server: Ipv4): void {
-    this.act((now) => this.table.overheard(address, server, now));
+  recordForeignLease(address: Ipv4, server: Ipv4): void {
+    this.applyRule((now) => this.table.recordForeignLease(address, server, now));
   }
 
-  /**
-   * Settles when all leases granted so far are on the disk: no ACK is sent before. Rejects with `leases.unwritten` or `journal.sync`; then no ACK may be
-   * sent.
-   */
+  /** Resolves once all granted leases are on disk; only then may an ACK be sent. Rejects with `leases.unwritten` or `journal.sync`. */
   stable(): Promise<void> {
     this.flush();
     if (!this.isBehind) return this.journal.stable();
     if (this.rewriting !== undefined) return this.rewriting.then(() => this.stable());
-    const hint = 'make room on the disk; clients that have no lease yet get none until then';
+    const hint = 'free some disk space; until then, new clients get no lease';
     return Promise.reject(new FarmError('leases.unwritten', `leases cannot be written to ${this.options.path}`, hint));
   }
 
-  /** Lists every address that is or was leased, with times as the clock counts them. */
+  /** Lists current and past leases, in wall-clock time. */
   list(): readonly LeaseView[] {
     const { time } = this;
     return this.table.book.list(leaseNow(time)).map((view) => inClockTime(view, time.ahead));
@@ -140,13 +134,13 @@ export class LeaseStore implements Leases {
     await this.journal.close();
   }
 
-  /** Runs a rule in lease time, and then writes, logs and probes what the rule asks for. */
-  private act<Result>(rule: (now: number) => Result): Result {
+  /** Runs a rule in lease time, then performs the resulting writes, logging and probes. */
+  private applyRule<Result>(rule: (now: number) => Result): Result {
     const now = this.tick();
     const result = rule(now);
     this.write(now);
     for (const { address, network, reason, by } of this.table.takeConflicts()) {
-      this.bounded.log('warn', 'lease.conflict', { address, network, reason, by, seconds: quarantine / 1000 });
+      this.bounded.log('warn', 'lease.conflict', { address, network, reason, by, seconds: quarantineMs / 1000 });
     }
     for (const { pool, address } of this.table.takeProbes()) void this.probe(pool, address);
     return result;
@@ -157,13 +151,13 @@ export class LeaseStore implements Leases {
     const { ahead } = this.time;
     this.time = advanceLeaseTime(this.time, clock.now(), elapsed());
     const back = this.time.ahead - ahead;
-    if (back > toldStep) this.bounded.log('warn', 'lease.clock-back', { seconds: Math.round(back / 1000) });
+    if (back > minLoggedClockStepMs) this.bounded.log('warn', 'lease.clock-back', { seconds: Math.round(back / 1000) });
     return leaseNow(this.time);
   }
 
   private async probe(pool: string, address: Ipv4): Promise<void> {
     const verdict = (await this.options.prober?.probe(pool, address)) ?? { kind: 'unknown' };
-    if (!this.isClosed) this.act((now) => this.table.probed(address, verdict, now));
+    if (!this.isClosed) this.applyRule((now) => this.table.probed(address, verdict, now));
   }
 
   private write(now: number): void {
@@ -187,15 +181,15 @@ export class LeaseStore implements Leases {
       journal.appendAll(entries);
       this.lines += entries.length;
     } catch (error) {
-      if (!this.isBehind) this.options.log('error', 'lease.unwritten', { path: this.options.path, error: sentence(error) });
+      if (!this.isBehind) this.options.log('error', 'lease.unwritten', { path: this.options.path, error: errorMessage(error) });
       this.isBehind = true;
-      this.retryAt = now + retryPause;
+      this.retryAt = now + retryDelayMs;
       return;
     }
-    if (journal.size > compactFloor && this.lines > compactGrowth * this.table.book.owned && now >= this.retryAt) void this.rewrite();
+    if (journal.size > minCompactBytes && this.lines > compactGrowth * this.table.book.owned && now >= this.retryAt) void this.rewrite();
   }
 
-  /** Writes the journal anew from memory. If that fails the old journal stays, complete unless it was behind. Never rejects. */
+  /** Rewrites the journal from memory, keeping the old one on failure. Never rejects. */
   private rewrite(): Promise<void> {
     this.rewriting ??= this.compact().finally(() => {
       this.rewriting = undefined;
@@ -207,10 +201,10 @@ export class LeaseStore implements Leases {
     const { log, path } = this.options;
     const { lines } = this;
     try {
-      await this.journal.compactInTurns(this.table.book.lines(leaseNow(this.time)));
+      await this.journal.compactIncrementally(this.table.book.lines(leaseNow(this.time)));
     } catch (error) {
-      if (!this.isBehind) this.bounded.log('error', 'lease.unwritten', { path, error: sentence(error) });
-      this.retryAt = leaseNow(this.time) + retryPause;
+      if (!this.isBehind) this.bounded.log('error', 'lease.unwritten', { path, error: errorMessage(error) });
+      this.retryAt = leaseNow(this.time) + retryDelayMs;
       return;
     }
     this.lines += this.table.book.owned - lines;
@@ -219,23 +213,23 @@ export class LeaseStore implements Leases {
   }
 }
 
-/** Returns a log with a budget of lines, for events that strangers can cause at will. */
-function boundedLog(log: Log, start: number, now: () => number): Log {
+/** For events that any host can trigger. */
+function rateLimitedLog(log: Log, start: number, now: () => number): Log {
   let budget = fullBudget(start);
   return (level, event, fields) => {
-    const { allowed, suppressed, next } = spend(budget, now());
+    const { allowed, suppressed, next } = spendToken(budget, now());
     budget = next;
     if (allowed) log(level, event, suppressed === 0 ? fields : { ...fields, suppressed });
   };
 }
 
-/** Reads the leases of a farm from their journal, with times as the clock counts them at `now`. A server may be writing the journal. Throws as `openLeases`. */
+/** Reads the leases, in wall-clock time. Safe while a server is writing. Throws like `openLeases`. */
 export function readLeases(path: string, now: number): readonly LeaseView[] {
   const { table, time } = copyLeases(path, now);
   return table.book.list(leaseNow(time)).map((view) => inClockTime(view, time.ahead));
 }
 
-/** A copy of a farm's leases in memory. The rules answer as in the server, but nothing is written or probed. */
+/** An in-memory copy for dry runs: nothing is written or probed. */
 export interface LeaseCopy {
   readonly table: LeaseTable;
   readonly time: LeaseTime;
@@ -261,8 +255,8 @@ function replayer(path: string, canProbe: (pool: string) => boolean): { readonly
     lines++;
     const entry = parseLeaseEntry(value);
     if (entry === undefined) {
-      const remedy = 'an editor or another program damaged it; restore the file, or delete the line to lose that lease only';
-      throw new FarmError('leases.damaged', `${path} line ${lines} is no lease`, remedy);
+      const hint = 'an editor or another program damaged it; restore the file, or delete the line to lose that lease only';
+      throw new FarmError('leases.damaged', `${path} line ${lines} is not a valid lease`, hint);
     }
     const past = 'released' in entry ? entry.end : entry.at;
     last = Math.max(last ?? Number.NEGATIVE_INFINITY, past ?? entry.at);

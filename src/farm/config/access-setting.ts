@@ -1,7 +1,7 @@
 // The settings `root_access:` and `shared:` of farm.yaml: what nodes may do with their root and with shared paths.
 import * as z from 'zod';
 import { overflowId } from '../../nfs/access.ts';
-import { sharedPathFault } from './shared.ts';
+import { sharedPathProblem } from './shared.ts';
 
 const userIdSchema = z
   .int()
@@ -14,15 +14,15 @@ const accessKeys = {
   anongid: userIdSchema.default(overflowId),
   privileged: z.boolean().default(true),
 };
-export const rootAccessShape = z.strictObject({ ...accessKeys, squash: accessKeys.squash.default('none') });
-export const sharedShape = z.strictObject({
+export const rootAccessSchema = z.strictObject({ ...accessKeys, squash: accessKeys.squash.default('none') });
+export const sharedObjectSchema = z.strictObject({
   path: z.string().superRefine((path, context) => {
-    const fault = sharedPathFault(path);
-    if (fault !== undefined) context.addIssue({ code: 'custom', message: fault });
+    const problem = sharedPathProblem(path);
+    if (problem !== undefined) context.addIssue({ code: 'custom', message: problem });
   }),
   ...accessKeys,
   squash: accessKeys.squash.default('root'),
   tags: z.boolean().default(false),
 });
 /** `/home`, or `{ path: /home, access: ro, ... }`. */
-export const sharedSchema = z.preprocess((value) => (typeof value === 'string' ? { path: value } : value), sharedShape);
+export const sharedSchema = z.preprocess((value) => (typeof value === 'string' ? { path: value } : value), sharedObjectSchema);

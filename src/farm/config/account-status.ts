@@ -1,6 +1,6 @@
-// Finds out from the fields of shadow(5) whether an account is closed, or when it will be. Days are counted from 1970-01-01, in UTC.
+// Derives account lock and expiry from shadow(5) fields. Days count from 1970-01-01 UTC.
 
-/** The keys `locked` and `expires` of a user. An account that is open for good has neither. */
+/** A user's `locked` and `expires` keys. */
 export interface AccountStatus {
   /** Nobody can log in to the account, not even with an ssh key. */
   readonly locked?: true;
@@ -30,15 +30,12 @@ export function shadowStatus(fields: ShadowFields, nowMs = Date.now()): AccountS
   const today = Math.floor(nowMs / dayMs);
   if (isLockedHash(fields.hash) || isInactive(fields, today)) return { locked: true };
   const day = dayCount(fields.expires);
-  // A day that cannot be read must not leave the account open.
+  // An unparsable date locks the account.
   if (Number.isNaN(day) || day <= today) return { locked: true };
   return day >= neverDay ? {} : { expires: new Date(day * dayMs).toISOString().slice(0, 10) };
 }
 
-/**
- * Returns true for a hash behind `!`, as `usermod -L` leaves it, and for the marks of Solaris and FreeBSD.
- * `!` and `*` alone are what an account has that never had a password, and that may be used with ssh keys.
- */
+/** Recognizes the lock prefixes of `usermod -L`, Solaris and FreeBSD. A bare `!` or `*` only means no password; ssh keys still work. */
 function isLockedHash(hash: string): boolean {
   return /^(?:!+[^!*]|\*+\$|\*LK\*|\*LOCKED\*)/.test(hash);
 }

@@ -1,13 +1,13 @@
-// Checks `users:` and `groups:` of farm.yaml, the accounts of people on nodes: docs/decisions/accounts.md.
+// Validates `users:` and `groups:` in farm.yaml. See docs/decisions/accounts.md.
 import * as z from 'zod';
-import { type Complaint, nearest } from '../../base/complaints.ts';
+import { type ValidationIssue, didYouMean } from '../../base/validation-errors.ts';
 import type { AccountStatus } from './account-status.ts';
 import { parseSize } from './quantities.ts';
-import { publicKeyFault } from './ssh-keys.ts';
+import { publicKeyProblem } from './ssh-keys.ts';
 
 /** The setting `users_from_server`: the accounts of this server that nodes get. */
 export interface ServerUsers {
-  /** The smallest and the largest user number, both included. */
+  /** Inclusive uid range. */
   readonly first: number;
   readonly last: number;
   readonly passwords: boolean;
@@ -25,23 +25,23 @@ export interface Group {
 export interface UserAccount extends AccountStatus {
   readonly name: string;
   readonly uid: number;
-  /** Number of the user's main group, which new files belong to. */
+  /** Primary group. */
   readonly gid: number;
   readonly fullName: string | undefined;
   readonly home: string;
   readonly shell: string;
-  /** Names of the user's further groups, of the farm or of the image. */
+  /** Supplementary groups, from the farm or the image. */
   readonly groups: readonly string[];
   readonly sshKeys: readonly string[];
   /** The password's hash, as in crypt(5); undefined if the user cannot log in with a password. */
   readonly password: string | undefined;
-  /** Bytes that the user may have in each shared path, perhaps infinite. If absent, the farm's `user_quota` holds. */
+  /** Bytes per shared path, possibly infinite. Defaults to `user_quota`. */
   readonly quota?: number;
 }
 
 export const sshKeySchema = z.string().superRefine((line, context) => {
-  const fault = publicKeyFault(line);
-  if (fault !== undefined) context.addIssue({ code: 'custom', message: `expected ${fault}` });
+  const problem = publicKeyProblem(line);
+  if (problem !== undefined) context.addIssue({ code: 'custom', message: `expected ${problem}` });
 });
 
 /** Names that useradd(8) of Debian takes, without capitals, which mail and other systems fold. */
@@ -63,10 +63,10 @@ export const pathSchema = z
   .regex(/^(\/[\w.@+-]+)+$/, 'expected a path such as /home/ann')
   .refine((path) => !/\/\.\.?(\/|$)/.test(path), 'expected a path without . and ..');
 
-const quotaWords = 'expected a size such as 500m or 2g, or none';
-export const userQuotaSchema = z.union([z.string(), z.number()], { error: quotaWords }).transform((value, context) => {
+const quotaMessage = 'expected a size such as 500m or 2g, or none';
+export const userQuotaSchema = z.union([z.string(), z.number()], { error: quotaMessage }).transform((value, context) => {
   const bytes = value === 'none' ? Number.POSITIVE_INFINITY : parseSize(value);
-  if (bytes === undefined) context.addIssue({ code: 'custom', message: quotaWords });
+  if (bytes === undefined) context.addIssue({ code: 'custom', message: quotaMessage });
   return bytes ?? z.NEVER;
 });
 
@@ -81,7 +81,7 @@ export function userQuotas({
   return new Map(users.flatMap(({ uid, quota = userQuota }) => (quota !== undefined && Number.isFinite(quota) ? [[uid, quota]] : [])));
 }
 
-export const userShape = z.strictObject({
+export const userSchema = z.strictObject({
   uid: idSchema,
   group: accountNameSchema.optional(),
   // The name is written into JSON, and into lines with colons.
@@ -104,7 +104,7 @@ export const userShape = z.strictObject({
     .regex(/^\$[0-9a-z]{1,8}\$[!-9;-~]{8,400}$/, 'expected a hash, as `openssl passwd -6` and `mkpasswd` make it, not the password itself')
     .optional(),
 });
-export const groupShape = z.strictObject({ gid: idSchema });
+export const groupSchema = z.strictObject({ gid: idSchema });
 
 /** The schema of a map of accounts, which may be empty: `users:` without a value. */
 function accounts<Value extends z.ZodType>(values: Value) {
@@ -113,8 +113,8 @@ function accounts<Value extends z.ZodType>(values: Value) {
     .nullish()
     .transform((map): Record<string, z.output<Value>> => map ?? {});
 }
-export const usersSchema = accounts(userShape);
-export const groupsSchema = accounts(groupShape);
+export const usersSchema = accounts(userSchema);
+export const groupsSchema = accounts(groupSchema);
 
 type UserTexts = z.output<typeof usersSchema>;
 type GroupTexts = z.output<typeof groupsSchema>;
@@ -123,23 +123,23 @@ export interface Accounts {
   readonly users: readonly UserAccount[];
   /** The groups of farm.yaml, and a group for each user without `group`, with the user's name and number. */
   readonly groups: readonly Group[];
-  readonly complaints: readonly Complaint[];
+  readonly complaints: readonly ValidationIssue[];
 }
 
-/** Makes users and groups, sorted by number. Complains of two with the same name or number: a file would belong to both. */
+/** Builds users and groups, sorted by id. Duplicate names or ids are errors: file ownership would be ambiguous. */
 export function accountsOf(userTexts: UserTexts, groupTexts: GroupTexts): Accounts {
-  const complaints: Complaint[] = [];
+  const errors: ValidationIssue[] = [];
   const groups = Object.entries(groupTexts).map(([name, { gid }]) => ({ name, gid, path: ['groups', name, 'gid'] }));
   const users: UserAccount[] = [];
   const uids = new Map<number, string>();
   for (const [name, text] of Object.entries(userTexts)) {
     const path = ['users', name];
     const other = uids.get(text.uid);
-    if (other !== undefined) complaints.push({ path: [...path, 'uid'], message: `uid ${text.uid} belongs to ${other} already` });
+    if (other !== undefined) errors.push({ path: [...path, 'uid'], message: `uid ${text.uid} belongs to ${other} already` });
     uids.set(text.uid, name);
     const named = text.group === undefined ? undefined : Object.hasOwn(groupTexts, text.group) ? groupTexts[text.group] : undefined;
     if (text.group !== undefined && named === undefined) {
-      complaints.push({ path: [...path, 'group'], message: `there is no group ${text.group} in \`groups\`${nearest(text.group, Object.keys(groupTexts))}` });
+      errors.push({ path: [...path, 'group'], message: `there is no group ${text.group} in \`groups\`${didYouMean(text.group, Object.keys(groupTexts))}` });
     }
     if (text.group === undefined) groups.push({ name, gid: text.uid, path });
     users.push({
@@ -157,15 +157,15 @@ export function accountsOf(userTexts: UserTexts, groupTexts: GroupTexts): Accoun
       ...(text.expires !== undefined && { expires: text.expires }),
     });
   }
-  for (const key of ['name', 'gid'] as const) complaints.push(...twice(groups, key));
+  for (const key of ['name', 'gid'] as const) errors.push(...duplicateGroupErrors(groups, key));
   return {
     users: users.sort((a, b) => a.uid - b.uid),
     groups: groups.map(({ name, gid }) => ({ name, gid })).sort((a, b) => a.gid - b.gid),
-    complaints,
+    complaints: errors,
   };
 }
 
-function twice(groups: readonly (Group & { readonly path: readonly string[] })[], key: 'name' | 'gid'): readonly Complaint[] {
+function duplicateGroupErrors(groups: readonly (Group & { readonly path: readonly string[] })[], key: 'name' | 'gid'): readonly ValidationIssue[] {
   const holders = new Map<string | number, string>();
   return groups.flatMap(({ path, ...group }) => {
     const other = holders.get(group[key]);

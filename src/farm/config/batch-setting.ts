@@ -6,17 +6,17 @@ import { parseDuration } from './quantities.ts';
 export interface BatchSetting {
   /** Seconds without a job after which a node is shut down; undefined if nodes stay on. */
   readonly sleepSeconds: number | undefined;
-  /** True if the jobs of a node go back into the queue when somebody logs in there. */
+  /** Requeue a node's jobs when a user logs in. */
   readonly givesWay: boolean;
 }
 
-const noTime = 'expected a time from 1s to 365d, such as 30m';
+const invalidTimeMessage = 'expected a time from 1s to 365d, such as 30m';
 const sleepSchema = z
-  .union([z.string(), z.number()], { error: noTime })
+  .union([z.string(), z.number()], { error: invalidTimeMessage })
   .transform((value) => parseDuration(value) ?? 0)
-  .refine((seconds) => seconds >= 1 && seconds <= 365 * 86_400, noTime);
+  .refine((seconds) => seconds >= 1 && seconds <= 365 * 86_400, invalidTimeMessage);
 
-export const batchShape = z.strictObject({
+export const batchObjectSchema = z.strictObject({
   queue: z.literal('slurm', 'expected slurm'),
   sleep_after: sleepSchema.optional(),
   give_way: z.boolean().default(false),
@@ -24,7 +24,7 @@ export const batchShape = z.strictObject({
 
 /** `slurm`, or `{ queue: slurm, sleep_after: 30m }`. */
 export const batchSchema = z
-  .preprocess((value) => (typeof value === 'object' ? value : { queue: value }), batchShape)
+  .preprocess((value) => (typeof value === 'object' ? value : { queue: value }), batchObjectSchema)
   .transform(({ sleep_after: sleepSeconds, give_way: givesWay }): BatchSetting => ({ sleepSeconds, givesWay }));
 
 /** Throws `batch.off` for a farm without a queue. */

@@ -1,14 +1,14 @@
-// Reads farm.yaml: every complaint has its line and column. docs/reference/farm.yaml.md describes the keys.
+// Loads farm.yaml, reporting errors with line and column. See docs/reference/farm.yaml.md.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { readYaml } from '../../base/yaml-file.ts';
-import { checkedFarm } from './checked.ts';
+import { validateFarm } from './validate-farm.ts';
 import { configFile } from './directory.ts';
 import type { Farm } from './farm.ts';
 import { readNodeLines } from './node-lines.ts';
 import { plainNode } from './plain-nodes.ts';
-import type { NodeText } from './schema.ts';
+import type { NodeConfig } from './schema.ts';
 import { keepVarsSpelling } from './vars.ts';
 
 /** A farm.yaml that is valid YAML but fails validation. */
@@ -39,26 +39,26 @@ export function loadFarm(directory: string): Farm {
 export function parseFarm(text: string, directory: string): Farm {
   const quick = quickFarm(text, directory);
   if (quick !== undefined) return quick;
-  const file = readYaml(text, join(directory, configFile), (value) => checkedFarm(value, directory), keepVarsSpelling);
+  const file = readYaml(text, join(directory, configFile), (value) => validateFarm(value, directory), keepVarsSpelling);
   if (file.kind === 'data') return file.data;
   if (file.kind === 'syntax') throw new FarmError('config.syntax', file.message, 'the file is YAML 1.2: check indentation, quotes and each `*name` there');
   throw new InvalidConfigError(file.message, file.withoutPositions);
 }
 
-/** Reads a farm.yaml whose nodes have one line each. Returns undefined if a node has another form or anything is wrong: then YAML has to read the whole, for the places. */
+/** Fast path for one-line nodes. Returns undefined on any other form or error; the full parser then supplies error positions. */
 function quickFarm(text: string, directory: string): Farm | undefined {
   const lines = readNodeLines(text);
   if (lines === undefined) return undefined;
-  const plain = new Map<string, NodeText>();
+  const plain = new Map<string, NodeConfig>();
   const others: Record<string, unknown> = {};
   for (const [name, fields] of lines.nodes) {
     const node = plainNode(name, fields);
     if (node === undefined) others[name] = fields;
     else plain.set(name, node);
   }
-  const check = (rest: unknown): ReturnType<typeof checkedFarm> => {
+  const check = (rest: unknown): ReturnType<typeof validateFarm> => {
     const isWhole = typeof rest === 'object' && rest !== null && Reflect.get(rest, 'nodes') === null; // else `nodes:` was part of something else
-    return isWhole ? checkedFarm({ ...rest, nodes: others }, directory, plain) : { complaints: [] };
+    return isWhole ? validateFarm({ ...rest, nodes: others }, directory, plain) : { complaints: [] };
   };
   const file = readYaml(lines.rest, configFile, check, keepVarsSpelling);
   return file.kind === 'data' ? file.data : undefined;

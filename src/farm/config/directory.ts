@@ -48,22 +48,22 @@ export function sharedDirectory(farm: string, path: string): string {
   return join(allSharedDirectory(farm), path);
 }
 
-/** The directory for the server's notes about a shared path. Nodes could change them in the path itself. */
+/** Server metadata for a shared path, kept outside it so that nodes cannot modify it. */
 export function sharedStateDirectory(farm: string, path: string): string {
   return join(stateDirectory(farm), 'shared', encodeURIComponent(path.slice(1)));
 }
 
-/** The directory of what `farm backup` notes between its runs, and while it runs. */
+/** State of `farm backup`. */
 export function backupDirectory(farm: string): string {
   return join(stateDirectory(farm), 'backup');
 }
 
-/** The lock of the command that holds the moment which a backup reads. It is free again when that command has ended, however it ended. */
+/** Lock held while a backup reads its point-in-time state. Released however the holder exits. */
 export function backupHolder(farm: string): string {
   return join(backupDirectory(farm), 'holder');
 }
 
-/** The directory of the journals as they were at the moment that a backup reads, with the paths that they have in `state/`. */
+/** Point-in-time journals for a backup, laid out as in `state/`. */
 export function heldDirectory(farm: string): string {
   return join(backupDirectory(farm), 'held');
 }
@@ -83,7 +83,7 @@ export function controlSocket(farm: string): string {
   return join(stateDirectory(farm), 'control.sock');
 }
 
-/** The running server's local socket for the page, to which `farm page open` leads a browser. */
+/** The web UI's local socket, used by `farm page open`. */
 export function pageSocket(farm: string): string {
   return join(stateDirectory(farm), 'page.sock');
 }
@@ -98,7 +98,7 @@ export function nfsRelay(farm: string, index: number): string {
   return join(stateDirectory(farm), `nfs-${index}.sock`);
 }
 
-/** The file in which an NFS process notes its last changes of names, for the process that follows it. */
+/** An NFS process's log of recent namespace changes, read after a restart. */
 export function nfsDoneCalls(farm: string, index: number): string {
   return join(stateDirectory(farm), `nfs-${index}.done`);
 }

@@ -1,7 +1,7 @@
 // The types Farm, Network, Profile and Node: a checked farm.yaml with all defaults filled in.
 import { type Cidr, type Ipv4, ipv4Number, type Mac, prefixMask } from '../../base/addresses.ts';
 import type { BootAction, LoaderChoice } from '../../boot/plan.ts';
-import type { CustomOption, DhcpMode } from '../../dhcp/questions.ts';
+import type { CustomOption, DhcpMode } from '../../dhcp/callbacks.ts';
 import type { Access } from '../../nfs/access.ts';
 import type { Power } from '../../power/setting.ts';
 import type { Quota } from '../../tree/private/quota.ts';
@@ -20,17 +20,17 @@ export interface AddressRange {
   readonly last: Ipv4;
 }
 
-/** A DHCP option of farm.yaml. `name` is the name or number that stands there. */
+/** A DHCP option; `name` is its name or number as written in farm.yaml. */
 export interface FarmOption extends CustomOption {
   readonly name: string;
 }
 
-/** The setting `unknown:`, what the server does with machines that are no nodes. */
+/** The `unknown:` setting: how to treat unregistered machines. */
 export type UnknownPolicy =
   | { readonly kind: 'ignore' }
-  /** Strangers get an address of the dynamic range for a time. */
+  /** Lease them an address from the dynamic range. */
   | { readonly kind: 'lease' }
-  /** Strangers become nodes in the order seen: at most `limit`, within `windowSeconds` after the start of the server or a change of the policy. */
+  /** Register at most `limit` as nodes, within `windowSeconds` of server start or a policy change. */
   | {
       readonly kind: 'register';
       readonly limit: number;
@@ -40,7 +40,7 @@ export type UnknownPolicy =
       readonly scope: string;
     };
 
-/** The way on which the server reaches a network. */
+/** How the server reaches a network. */
 export type NetworkLink =
   | { readonly kind: 'direct'; readonly interface: string }
   /** A DHCP relay agent passes on the messages, which come in on the network `via`. */
@@ -48,7 +48,7 @@ export type NetworkLink =
 
 export interface Network {
   readonly name: string;
-  /** The way to the network. `interface` is the card on which messages come in: behind a relay, the card of the network `via`. */
+  /** `interface` is the receiving NIC; behind a relay, that of the `via` network. */
   readonly link: NetworkLink;
   /** The server's address for machines of this network. */
   readonly server: Ipv4;
@@ -56,7 +56,7 @@ export interface Network {
   readonly subnet: Cidr;
   /** Addresses for new nodes. */
   readonly range: AddressRange | undefined;
-  /** Addresses that strangers get for a time. */
+  /** Addresses leased to unknown machines. */
   readonly dynamic: AddressRange | undefined;
   readonly router: Ipv4 | undefined;
   readonly nameServers: readonly Ipv4[];
@@ -79,17 +79,17 @@ export interface Profile {
   readonly kernelArgs: readonly string[];
   /** True if root is logged in on the consoles without a password. */
   readonly consoleLogin: boolean;
-  /** The place of the node's root: mounted by NFS, or fetched whole into memory. */
+  /** Whether the root is mounted by NFS or loaded into memory. */
   readonly root: 'nfs' | 'ram';
-  /** Rights of the nodes to the root that they mount. */
+  /** Permissions on the mounted root. */
   readonly rootAccess: Access;
   /** Directories that the nodes share with the nodes of every profile that has the same path here. */
   readonly shared: readonly SharedPath[];
   readonly loader: LoaderChoice;
-  /** The boot action of nodes for which nothing else is ordered. */
+  /** Default boot action. */
   readonly boot: BootAction;
   readonly quota: Quota;
-  /** The way to switch the nodes on and off. */
+  /** Power control method. */
   readonly power: Power;
   readonly openmosix: OpenmosixSetting;
   /** The origin of each value above, by its key of farm.yaml: `node n1`, `profile gpu` or `default`. */
@@ -104,11 +104,11 @@ export interface RelayPort {
   readonly relay?: Ipv4;
 }
 
-/** The identities of a machine. One is enough; src/farm/config/places.ts has the order in which they count. */
+/** A machine's identifiers. One is enough; see places.ts for precedence. */
 export interface NodeIdentity {
-  /** The first card: the one that templates, commands and other programs are told. */
+  /** Primary NIC, as reported to templates, commands and other programs. */
   readonly mac?: Mac;
-  /** The machine's other cards, any of which may boot it; at least one. */
+  /** Other bootable NICs; never empty. */
   readonly otherMacs?: readonly Mac[];
   /** The DHCP client id (option 61), whole, with its type byte. */
   readonly clientId?: Buffer;
@@ -126,9 +126,9 @@ export interface Node extends NodeIdentity {
   readonly network: Network;
   /** The node's profile, with the values that the node has itself. */
   readonly profile: Profile;
-  /** Tags of the node, then those of the profile: the groups of `$$GROUP=name$$`, of which the first counts most. */
+  /** Node tags, then profile tags: the groups of `$$GROUP=name$$`, highest priority first. */
   readonly tags: readonly string[];
-  /** Every place of farm.yaml whose `vars:` count for the node, the nearest first. */
+  /** The applicable `vars:` sections, most specific first. */
   readonly vars: readonly VarsLayer[];
   readonly options: readonly FarmOption[];
 }
@@ -151,15 +151,14 @@ export interface Farm {
   readonly httpPort: number;
   /** Certificate, key and port of HTTPS; undefined if there is HTTP only. */
   readonly tls: Tls | undefined;
-  /** The group of this server whose members may log in on the page with their passwords; undefined if only tokens log in. */
+  /** Server group whose members may use passwords in the web UI; undefined for tokens only. */
   readonly pageGroup: string | undefined;
   /** Settings of TFTP. `largestBlock` in bytes; undefined for blocks that fit a frame of the interface. */
   readonly tftp: { readonly singlePort: boolean; readonly largestBlock: number | undefined };
   /** The number of processes that serve NFS; undefined for one for each core. */
   readonly nfs: { readonly processes: number | undefined };
-  /** Space for all files that one node sends; undefined if nodes may send nothing. */
+  /** Upload quota per node; undefined disables uploads. */
   readonly upload: { readonly limitBytes: number; readonly replace: boolean } | undefined;
-  /** Where backups go, and how many are kept. */
   readonly backup: BackupSetting;
   /** Settings of the batch queue; undefined if the farm has none. */
   readonly batch: BatchSetting | undefined;
@@ -172,7 +171,7 @@ export interface Farm {
   /** Bytes that users without a quota of their own may have in each shared path; undefined or infinite if there is no limit. */
   readonly userQuota: number | undefined;
   readonly groups: readonly Group[];
-  /** The choice of this server's accounts that are on every node, too; undefined if there are none. */
+  /** Selects server accounts to replicate to all nodes. */
   readonly usersFromServer: ServerUsers | undefined;
   /** Length of dynamic leases in networks that have no `lease_time` themselves. */
   readonly leaseSeconds: number;
@@ -189,7 +188,7 @@ export interface Farm {
 }
 
 /** A host name without a domain: a label of RFC 1123 2.1. */
-export const nameShape = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/i;
+export const hostLabelPattern = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/i;
 
 /** Returns a node's host name with the domain. */
 export function fqdn(farm: Pick<Farm, 'domain'>, node: Pick<Node, 'name'>): string {
@@ -208,13 +207,12 @@ export function tagClient(farm: Pick<Farm, 'domain'>, node: Pick<Node, 'name' | 
   };
 }
 
-/** Returns the MAC addresses of all cards of a machine that farm.yaml knows, the first one first. */
-export function cardsOf({ mac, otherMacs = [] }: Pick<NodeIdentity, 'mac' | 'otherMacs'>): readonly Mac[] {
+/** Returns a machine's configured MAC addresses, primary first. */
+export function macsOf({ mac, otherMacs = [] }: Pick<NodeIdentity, 'mac' | 'otherMacs'>): readonly Mac[] {
   return mac === undefined ? [] : [mac, ...otherMacs];
 }
 
-/** Returns the fields of an identity for the cards of one machine. */
-export function cardsIdentity([mac, ...otherMacs]: readonly Mac[]): Pick<NodeIdentity, 'mac' | 'otherMacs'> {
+export function identityFromMacs([mac, ...otherMacs]: readonly Mac[]): Pick<NodeIdentity, 'mac' | 'otherMacs'> {
   return { ...(mac === undefined ? {} : { mac }), ...(otherMacs.length === 0 ? {} : { otherMacs }) };
 }
 
@@ -223,15 +221,15 @@ export function serverName(farm: Pick<Farm, 'name'>): string {
   return `${farm.name}-server`;
 }
 
-/** Returns the text by which people tell a node from all others: its MAC address, or another identity if it has none. */
+/** Formats a node's MAC address, or another identifier if it has none. */
 export function identityText(node: NodeIdentity): string {
   return identityTexts(node)[0] ?? 'no identity';
 }
 
-/** Returns such a text for each identity of a node. */
-export function identityTexts({ clientId, uuid, relayPort, ...cards }: NodeIdentity): readonly string[] {
+/** Formats every identifier of a node. */
+export function identityTexts({ clientId, uuid, relayPort, ...nics }: NodeIdentity): readonly string[] {
   return [
-    ...cardsOf(cards),
+    ...macsOf(nics),
     ...(clientId === undefined ? [] : [`client id ${clientIdText(clientId)}`]),
     ...(uuid === undefined ? [] : [`GUID ${uuid}`]),
     ...(relayPort === undefined ? [] : [relayPortText(relayPort)]),
@@ -259,7 +257,7 @@ export function cidrText({ address, prefix }: Cidr): string {
 }
 
 /** Returns the reason why no machine may have this address, or undefined if one may. */
-export function reserved(network: Pick<Network, 'server' | 'subnet' | 'router'>, address: Ipv4): string | undefined {
+export function reservedAddressReason(network: Pick<Network, 'server' | 'subnet' | 'router'>, address: Ipv4): string | undefined {
   const { subnet } = network;
   if (address === network.server) return "is the server's own address";
   if (address === network.router) return "is the router's address";

@@ -1,15 +1,15 @@
 // Expands and folds ranges of host names, n[01-20,33] <-> n01, n02, ..., as ClusterShell's nodeset(1) and pdsh(1) do.
 import { FarmError } from '../../base/errors.ts';
 
-/** The most names that a range may have: there are no more node ids. */
-const namesMax = 65_536;
+/** Limited by the number of node ids. */
+const maxNames = 65_536;
 
 /** Returns the names of `rack[1-2]n[01-04]`, in order. A name without brackets stands for itself. Throws `nodes.syntax`. */
 export function expandNames(pattern: string): readonly string[] {
   const open = pattern.indexOf('[');
   const close = pattern.indexOf(']');
   if (open < 0 && close < 0) return [pattern];
-  if (open < 0 || close < open) throw syntax(pattern, 'a bracket is without its other half');
+  if (open < 0 || close < open) throw syntax(pattern, 'unmatched bracket');
   const before = pattern.slice(0, open);
   const numbers = pattern
     .slice(open + 1, close)
@@ -17,7 +17,7 @@ export function expandNames(pattern: string): readonly string[] {
     .flatMap((part) => numbersOf(part.trim(), pattern));
   const rest = expandNames(pattern.slice(close + 1));
   const count = numbers.length * rest.length;
-  if (count > namesMax) throw syntax(pattern, `it means ${count} names, more than a farm can have`);
+  if (count > maxNames) throw syntax(pattern, `it means ${count} names, more than a farm can have`);
   return numbers.flatMap((number) => rest.map((after) => `${before}${number}${after}`));
 }
 
@@ -28,7 +28,7 @@ function numbersOf(part: string, pattern: string): readonly string[] {
   const [from, to, by] = [Number(first), Number(last), Number(step)];
   if (from > to) throw syntax(pattern, `${part} goes backwards`);
   if (by === 0) throw syntax(pattern, `${part} has a step of 0`);
-  if ((to - from) / by >= namesMax) throw syntax(pattern, `${part} is longer than a farm can be`);
+  if ((to - from) / by >= maxNames) throw syntax(pattern, `${part} is longer than a farm can be`);
   const numbers: string[] = [];
   for (let number = from; number <= to; number += by) numbers.push(String(number).padStart(width, '0'));
   return numbers;

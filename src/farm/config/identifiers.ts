@@ -1,4 +1,4 @@
-// Reads and writes DHCP client ids, relay agents' ids and machines' GUIDs in the forms that people use in farm.yaml.
+// Parses and formats DHCP client ids, relay ids and GUIDs for farm.yaml.
 
 /** Reads a client id (option 61): hex digits, or `text:` before text. RFC 2132 9.14 wants two bytes at least. */
 export function parseClientId(text: string): Buffer | undefined {
@@ -34,7 +34,7 @@ const factoryUuids: ReadonlySet<string> = new Set([
   '00000010000000800040000000000000',
 ]);
 
-/** Returns true for a GUID that many boards have. It tells machines apart only where nothing else does. */
+/** Detects placeholder GUIDs, which identify a machine only as a last resort. */
 export function isFactoryUuid(text: string): boolean {
   return factoryUuids.has(uuidDigits(text));
 }

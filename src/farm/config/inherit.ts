@@ -1,18 +1,18 @@
-// Fills in what profiles inherit from each other, and nodes from their profile: the nearest place that has a value counts.
+// Resolves inheritance between profiles and nodes. The most specific value wins.
 import type * as z from 'zod';
-import type { Complaint } from '../../base/complaints.ts';
-import { nearest as meant } from '../../base/complaints.ts';
+import type { ValidationIssue } from '../../base/validation-errors.ts';
+import { didYouMean as meant } from '../../base/validation-errors.ts';
 import type { Access } from '../../nfs/access.ts';
 import { inheritedPower } from '../../power/setting.ts';
 import { type Quota, unlimited } from '../../tree/private/quota.ts';
-import { rootAccessShape } from './access-setting.ts';
+import { rootAccessSchema } from './access-setting.ts';
 import type { FarmOption, Profile } from './farm.ts';
 import { inheritedOpenmosix } from './openmosix-setting.ts';
-import type { bootShape, FarmText } from './schema.ts';
+import type { bootSchema, FarmConfig } from './schema.ts';
 import { sharedOwner } from './shared.ts';
 
-type BootText = z.output<typeof bootShape>;
-type ProfileText = FarmText['profiles'][string];
+type BootText = z.output<typeof bootSchema>;
+type ProfileText = FarmConfig['profiles'][string];
 
 /** Values for keys that neither the node nor any of its profiles has. */
 const defaults = {
@@ -33,20 +33,20 @@ interface Layer {
   readonly text: BootText;
 }
 
-/** Returns all profiles of farm.yaml with their inherited values. Complains of profiles that inherit from a missing one or from themselves. */
-export function resolveProfiles(texts: FarmText['profiles']): { readonly profiles: readonly Profile[]; readonly complaints: readonly Complaint[] } {
-  const complaints: Complaint[] = [];
+/** Resolves all profiles, reporting missing parents and cycles. */
+export function resolveProfiles(texts: FarmConfig['profiles']): { readonly profiles: readonly Profile[]; readonly complaints: readonly ValidationIssue[] } {
+  const errors: ValidationIssue[] = [];
   const profiles: Profile[] = [];
   for (const name of Object.keys(texts)) {
     const line = lineage(name, texts);
-    if (typeof line === 'string') complaints.push({ path: ['profiles', name, 'inherit'], message: line });
+    if (typeof line === 'string') errors.push({ path: ['profiles', name, 'inherit'], message: line });
     else profiles.push(profileOf(name, line));
   }
-  return { profiles, complaints };
+  return { profiles, complaints: errors };
 }
 
-/** Returns a profile and its ancestors, the profile first; or a complaint if one is missing or inherits from itself. */
-function lineage(name: string, texts: FarmText['profiles']): readonly (readonly [string, ProfileText])[] | string {
+/** Returns a profile followed by its ancestors, or an error message for a missing parent or cycle. */
+function lineage(name: string, texts: FarmConfig['profiles']): readonly (readonly [string, ProfileText])[] | string {
   const line: (readonly [string, ProfileText])[] = [];
   for (let at: string | undefined = name; at !== undefined; ) {
     const text: ProfileText | undefined = Object.hasOwn(texts, at) ? texts[at] : undefined;
@@ -66,13 +66,13 @@ function profileOf(name: string, line: readonly (readonly [string, ProfileText])
     tags: [...new Set(line.flatMap(([, text]) => text.tags))],
     options: nearestOptions(line.map(([, text]) => text.options)),
     shared: (nearest(line, 'shared') ?? []).map(({ path, tags, ...access }) => ({ path, owner: sharedOwner(path), access: accessOf(access), tags })),
-    rootAccess: accessOf(nearest(line, 'root_access') ?? wholeAccess),
+    rootAccess: accessOf(nearest(line, 'root_access') ?? defaultRootAccess),
     ...valuesOf(layers),
   };
 }
 
-/** The access to a node's root if no profile has `root_access`: root of the node may do anything there. */
-const wholeAccess = rootAccessShape.parse({});
+/** Without `root_access`, a node has full access to its root. */
+const defaultRootAccess = rootAccessSchema.parse({});
 
 function nearest<Key extends 'shared' | 'root_access'>(line: readonly (readonly [string, ProfileText])[], key: Key): ProfileText[Key] {
   return line.find(([, text]) => text[key] !== undefined)?.[1][key];
@@ -82,8 +82,8 @@ function accessOf({ access, ...rest }: NonNullable<ProfileText['root_access']>):
   return { readOnly: access === 'ro', ...rest };
 }
 
-/** Returns the profile with the values that the node has itself, or the same profile if there are none. */
-export function profileFor(node: string, text: BootText, profile: Profile, texts: FarmText['profiles']): Profile {
+/** Applies a node's overrides to its profile; returns the same object if there are none. */
+export function profileFor(node: string, text: BootText, profile: Profile, texts: FarmConfig['profiles']): Profile {
   if (bootKeys.every((key) => text[key] === undefined)) return profile;
   const layers = [profile.name, ...profile.ancestors].flatMap((name) => {
     const each = texts[name];
@@ -96,28 +96,28 @@ type Values = Pick<Profile, 'image' | 'kernelArgs' | 'consoleLogin' | 'root' | '
 
 function valuesOf(layers: readonly Layer[]): Values {
   const origins: Record<string, string> = {};
-  const said = <Key extends keyof BootText>(key: Key): NonNullable<BootText[Key]> | undefined => {
+  const resolveKey = <Key extends keyof BootText>(key: Key): NonNullable<BootText[Key]> | undefined => {
     const layer = layers.find(({ text }) => text[key] !== undefined);
     origins[key] = layer?.where ?? 'default';
     return layer?.text[key] ?? undefined;
   };
-  const image = said('image') ?? defaults.image;
-  const kernelArgs = said('kernel_args') ?? defaults.kernel_args;
-  const consoleLogin = said('console_login') ?? defaults.console_login;
-  const root = said('root') ?? defaults.root;
-  const loader = said('loader') ?? defaults.loader;
-  const boot = said('boot') ?? defaults.boot;
-  said('quota');
-  const quota: Quota = { bytes: part(layers, 'bytes') ?? unlimited.bytes, objects: part(layers, 'objects') ?? unlimited.objects };
-  said('power');
+  const image = resolveKey('image') ?? defaults.image;
+  const kernelArgs = resolveKey('kernel_args') ?? defaults.kernel_args;
+  const consoleLogin = resolveKey('console_login') ?? defaults.console_login;
+  const root = resolveKey('root') ?? defaults.root;
+  const loader = resolveKey('loader') ?? defaults.loader;
+  const boot = resolveKey('boot') ?? defaults.boot;
+  resolveKey('quota');
+  const quota: Quota = { bytes: quotaField(layers, 'bytes') ?? unlimited.bytes, objects: quotaField(layers, 'objects') ?? unlimited.objects };
+  resolveKey('power');
   const power = inheritedPower(layers.flatMap(({ text }) => text.power ?? []));
-  said('openmosix');
+  resolveKey('openmosix');
   const openmosix = inheritedOpenmosix(layers.flatMap(({ text }) => text.openmosix ?? []));
   return { image, kernelArgs, consoleLogin, root, loader, boot, quota, power, openmosix, origins };
 }
 
 /** Each part of a quota is inherited by itself. */
-function part(layers: readonly Layer[], key: keyof Quota): number | undefined {
+function quotaField(layers: readonly Layer[], key: keyof Quota): number | undefined {
   return layers.find(({ text }) => text.quota?.[key] !== undefined)?.text.quota?.[key];
 }
 

@@ -1,6 +1,6 @@
 // Reads nodes that have one line each in farm.yaml, as `farm add-node` writes them, ten times as fast as a YAML parser.
 
-/** The nodes of farm.yaml, and where they stand in the text. */
+/** The nodes of farm.yaml and their text offsets. */
 export interface NodeLines {
   /** Each node's keys and values by its name, as a YAML parser would read them. */
   readonly nodes: ReadonlyMap<string, Readonly<Record<string, string | number | readonly string[]>>>;
@@ -8,7 +8,6 @@ export interface NodeLines {
   readonly places: ReadonlyMap<string, { readonly start: number; readonly end: number }>;
   /** The text without the nodes: its `nodes:` is empty. */
   readonly rest: string;
-  /** Blanks before each name. */
   readonly indent: string;
   /** Position where the last node's line ends. */
   readonly end: number;
@@ -18,16 +17,16 @@ const heading = /^nodes:[ \t]*(?:#.*)?\r?$/gm;
 /** One node in one line. Names that begin with a digit are left to YAML, which may take them for numbers: 0x1f is 31. */
 const line = /^( +)(?!(?:true|false|null):)([a-z][a-z0-9-]*): \{ ([^{}#]*) \}[ \t]*(?: #.*)?\r?$/i;
 const field = /^(id|mac|ip|profile|uuid|client_id|image|root|loader|boot|tags): (?:"([^"\\\p{Cc}]*)"|\[(.*)\]|(\S+))$/u;
-/** Values that YAML takes for text without quotes, and neither for a number nor for true, false or null. */
+/** Unquoted values that YAML parses as strings. */
 const plainText = /^(?!(?:true|false|null)$)(?:[a-z][a-z0-9-]*|\d+\.\d+\.\d+\.\d+|[0-9a-f]{2}(?:[:-][0-9a-f]{2}){5})$/i;
-/** A word of a list in quotes, without a comma. */
+/** A quoted list item without commas. */
 const quotedText = /^"[^",\\\p{Cc}]*"$/u;
 const plainNumber = /^[1-9]\d{0,8}$/;
 
-/** Returns undefined if the nodes have other lines than these, comments and blank lines: then a YAML parser has to read them. */
+/** Returns undefined if the section needs a full YAML parser. */
 export function readNodeLines(text: string): NodeLines | undefined {
   const [head, second] = [...text.matchAll(heading)];
-  if (head === undefined || second !== undefined || /^%/m.test(text)) return undefined; // %YAML 1.1 reads values otherwise
+  if (head === undefined || second !== undefined || /^%/m.test(text)) return undefined; // %YAML 1.1 parses values differently
   const nodes = new Map<string, Fields>();
   const places = new Map<string, { start: number; end: number }>();
   const start = head.index + head[0].length + 1;

@@ -1,15 +1,15 @@
 // The setting `openmosix:` of farm.yaml, and the lines of openmosix.config that nodes get for it.
 import * as z from 'zod';
-import { awayMinutesMax, hoursForm } from '../../cluster/formats/openmosix-config.ts';
+import { maxAwayMinutes, hoursPattern } from '../../cluster/formats/openmosix-config.ts';
 
 /** The schema of `openmosix:`. Each value is inherited separately. */
-export const openmosixShape = z.strictObject({
+export const openmosixSchema = z.strictObject({
   migrate: z.boolean().optional(),
   block: z.boolean().optional(),
   mfs: z.boolean().optional(),
-  /** Seconds for which the nodes remember files of /mfs. */
+  /** /mfs cache lifetime in seconds. */
   mfs_cache: z.int().min(0).max(60).optional(),
-  /** The speed of the node's processor; a Pentium III of 1 GHz has 10000. */
+  /** CPU speed; a 1 GHz Pentium III is 10000. */
   speed: z
     .int()
     .min(1)
@@ -19,21 +19,21 @@ export const openmosixShape = z.strictObject({
   discover: z.boolean().optional(),
   home_lost: z.enum(['kill', 'restart']).optional(),
   adopt: z.enum(['users', 'all', 'off']).optional(),
-  /** Whether guests leave when somebody sits down, or the hours in which they do. */
+  /** Whether, or during which hours, console activity expels guests. */
   people_first: z
-    .custom<boolean | string>((value) => typeof value === 'boolean' || (typeof value === 'string' && hoursForm.test(value)), {
+    .custom<boolean | string>((value) => typeof value === 'boolean' || (typeof value === 'string' && hoursPattern.test(value)), {
       message: 'write true, false, or hours such as 07:30-16:00',
     })
     .optional(),
-  /** Minutes without a key or a move of the mouse after which a person counts as gone. */
-  away_after: z.int().min(1).max(awayMinutesMax).optional(),
+  /** Minutes without keyboard or mouse input before the console is idle. */
+  away_after: z.int().min(1).max(maxAwayMinutes).optional(),
 });
 
-export type OpenmosixSetting = Readonly<z.output<typeof openmosixShape>>;
+export type OpenmosixSetting = Readonly<z.output<typeof openmosixSchema>>;
 
-/** Joins the settings of a node and its profiles, the nearest first: the nearest one that has a value counts. */
-export function inheritedOpenmosix(said: readonly OpenmosixSetting[]): OpenmosixSetting {
-  return Object.assign({}, ...said.toReversed());
+/** Merges node and profile settings; earlier entries win. */
+export function inheritedOpenmosix(settings: readonly OpenmosixSetting[]): OpenmosixSetting {
+  return Object.assign({}, ...settings.toReversed());
 }
 
 const yesNo = (value: boolean): string => (value ? 'yes' : 'no');

@@ -1,39 +1,35 @@
-// Answers the DHCP server's question whose machine asks: a node of farm.yaml, a client for a dynamic address, or nobody.
+// Maps a DHCP client to a configured node, a dynamic pool, or a refusal.
 
 import type { Ipv4, Mac } from '../../base/addresses.ts';
 import { startsFromMedium } from '../../dhcp/pxe.ts';
-import type { DhcpAsker, DhcpHost, Placement, Pool } from '../../dhcp/questions.ts';
-import type { Cards } from './cards.ts';
-import { type Farm, type FarmOption, type Network, type Node, reserved } from './farm.ts';
+import type { DhcpClientIdentity, DhcpHost, Placement, Pool } from '../../dhcp/callbacks.ts';
+import type { BootNics } from './boot-nics.ts';
+import { type Farm, type FarmOption, type Network, type Node, reservedAddressReason } from './farm.ts';
 import { isFactoryUuid } from './identifiers.ts';
 import { type Registry, relayPortKeys } from './registry.ts';
 
 /** The kinds of identity by which a node is recognised, in the order in which they are tried. */
 export type IdentityKind = 'mac' | 'client-id' | 'uuid' | 'relay-port';
 
-export interface Recognised {
+export interface IdentifiedNode {
   readonly node: Node;
   readonly by: IdentityKind;
 }
 
-type Identifiers = Pick<DhcpAsker, 'mac' | 'clientId' | 'uuid' | 'circuitId' | 'remoteId' | 'relay'>;
+type Identifiers = Pick<DhcpClientIdentity, 'mac' | 'clientId' | 'uuid' | 'circuitId' | 'remoteId' | 'relay'>;
 
-/**
- * Returns the node that this machine is. The MAC address goes first: a client id differs between a ROM, its loader and the system they start,
- * boards share GUIDs (talos#7694), and any machine can be plugged into a relay's port. So none of these beats a registered card, and a GUID that
- * a factory gave to many boards is not believed if the node's card is known.
- */
-export function recognise(registry: Registry, asker: Identifiers): Recognised | undefined {
-  const { mac, clientId, uuid, relay } = asker;
+/** The MAC address takes precedence: client ids differ between ROM, loader and OS, boards share GUIDs (talos#7694), and any machine can use a relay port. Placeholder GUIDs are ignored if the node has a MAC address. */
+export function identifyNode(registry: Registry, requester: Identifiers): IdentifiedNode | undefined {
+  const { mac, clientId, uuid, relay } = requester;
   const byMac = mac === undefined ? undefined : registry.byMac.get(mac);
   if (byMac !== undefined) return { node: byMac, by: 'mac' };
   const byClientId = clientId === undefined || registry.byClientId.size === 0 ? undefined : registry.byClientId.get(clientId.toString('hex'));
   if (byClientId !== undefined) return { node: byClientId, by: 'client-id' };
   const byUuid = uuid === undefined ? undefined : registry.byUuid.get(uuid);
-  const isAnyBoards = byUuid?.mac !== undefined && isFactoryUuid(uuid ?? '');
-  if (byUuid !== undefined && !isAnyBoards) return { node: byUuid, by: 'uuid' };
+  const isPlaceholderUuid = byUuid?.mac !== undefined && isFactoryUuid(uuid ?? '');
+  if (byUuid !== undefined && !isPlaceholderUuid) return { node: byUuid, by: 'uuid' };
   if (registry.byRelayPort.size === 0) return undefined;
-  for (const key of relayPortKeys(portOf(asker, relay))) {
+  for (const key of relayPortKeys(portOf(requester, relay))) {
     const node = registry.byRelayPort.get(key);
     if (node !== undefined) return { node, by: 'relay-port' };
   }
@@ -48,60 +44,57 @@ function portOf({ circuitId, remoteId }: Identifiers, relay: Ipv4 | undefined): 
   };
 }
 
-/** The reason why a stranger gets no answer yet in a network where strangers become nodes. */
+/** Why an unknown machine gets no reply yet under the `register` policy. */
 export interface Registered {
   readonly reason: 'registering' | 'unknown-machine';
-  /** The reason in words, for people. */
+  /** Human-readable reason. */
   readonly detail: string;
 }
 
-/** Notes a stranger that may become a node, and returns the reason for which there is no answer yet. */
-export type Register = (asker: DhcpAsker, network: Network) => Registered;
+/** Records a candidate for registration. */
+export type Register = (requester: DhcpClientIdentity, network: Network) => Registered;
 
-/** Returns the card with which a node was last given its address; undefined if that is not known. */
-export type CardInUse = (node: Node) => Mac | undefined;
+/** Returns the NIC that last received the node's address, if known. */
+export type NicInUse = (node: Node) => Mac | undefined;
 
-export interface Questioned {
+export interface PlacementContext {
   readonly farm: Farm;
   readonly registry: Registry;
-  readonly cards: Cards;
+  readonly cards: BootNics;
   readonly register: Register;
-  readonly cardInUse: CardInUse;
+  readonly nicInUse: NicInUse;
 }
 
-/** Option 60 of the initramfs, which may use another card than the ROM did if that one has no driver or no link. */
+/** Option 60 of the initramfs, which may switch NICs if the ROM's has no driver or link. */
 const initramfsClass = 'farm-initramfs';
 
-/**
- * Returns the card that has the address of a node already, if an operating system asks on another one. With one address on two cards the node would lose its root.
- * A ROM, a loader and the initramfs get the address on any card: no root hangs on it while they ask.
- */
-function cardWithAddress(node: Node, { mac, client }: DhcpAsker, cardInUse: CardInUse): Mac | undefined {
+/** Returns the NIC holding the node's address when the OS requests it on another; a duplicate would break the root mount. ROM, loader and initramfs may use any NIC, as no root is mounted yet. */
+function nicHoldingAddress(node: Node, { mac, client }: DhcpClientIdentity, nicInUse: NicInUse): Mac | undefined {
   const boots = client.loader !== 'none' || client.bootp || client.vendorClass === initramfsClass || startsFromMedium(client);
   if (node.otherMacs === undefined || mac === undefined || boots) return undefined;
-  const card = cardInUse(node);
-  return card === mac ? undefined : card;
+  const nic = nicInUse(node);
+  return nic === mac ? undefined : nic;
 }
 
 /** Returns the node's address and options, the pool of dynamic addresses, or the reason why the machine gets nothing. */
-export function place(asker: DhcpAsker, { farm, registry, cards, register, cardInUse }: Questioned): Placement {
-  const node = recognise(registry, asker)?.node ?? registry.byName.get(cards.nodeOf(asker.mac) ?? '');
-  const other = node === undefined ? undefined : cardWithAddress(node, asker, cardInUse);
+export function placeClient(requester: DhcpClientIdentity, { farm, registry, cards: bootNics, register, nicInUse }: PlacementContext): Placement {
+  const node = identifyNode(registry, requester)?.node ?? registry.byName.get(bootNics.nodeOf(requester.mac) ?? '');
+  const other = node === undefined ? undefined : nicHoldingAddress(node, requester, nicInUse);
   if (node !== undefined && other === undefined) {
-    if (node.mac === undefined && node.relayPort === undefined && asker.mac !== undefined) cards.note(asker.mac, node.name);
-    // The node may ask from another network: the DHCP rules refuse an address that is of no use there, and say so.
+    if (node.mac === undefined && node.relayPort === undefined && requester.mac !== undefined) bootNics.note(requester.mac, node.name);
+    // If the node is on another network, the DHCP rules reject the address and report it.
     return { kind: 'host', host: nodeHost(farm, node) };
   }
-  const network = registry.networkOf(asker.link);
-  if (network === undefined) return { kind: 'nobody', reason: 'no-network', detail: `${asker.link} is in none of the farm's networks` };
+  const network = registry.networkOf(requester.link);
+  if (network === undefined) return { kind: 'nobody', reason: 'no-network', detail: `${requester.link} is in none of the farm's networks` };
   const { unknown } = network;
   if (node !== undefined && (unknown.kind !== 'lease' || network.dhcp !== 'full')) {
-    return { kind: 'nobody', reason: 'second-card', detail: `${node.name} has its address on its card ${other}, and an operating system gets no other here` };
+    return { kind: 'nobody', reason: 'second-card', detail: `${node.name} already has its address on NIC ${other}, and an operating system gets no other here` };
   }
-  if (unknown.kind === 'ignore' || network.dhcp !== 'full') return { kind: 'nobody', reason: 'unknown-machine', detail: strangerText(asker) };
+  if (unknown.kind === 'ignore' || network.dhcp !== 'full') return { kind: 'nobody', reason: 'unknown-machine', detail: unknownMachineText(requester) };
   if (unknown.kind === 'register') {
     if (network.range === undefined) return { kind: 'nobody', reason: 'no-pool', detail: `network ${network.name} has no \`range\` to register machines in` };
-    return { kind: 'nobody', ...register(asker, network) };
+    return { kind: 'nobody', ...register(requester, network) };
   }
   const pool = networkPool(farm, registry, network);
   return pool === undefined
@@ -109,7 +102,7 @@ export function place(asker: DhcpAsker, { farm, registry, cards, register, cardI
     : { kind: 'pool', pool };
 }
 
-function strangerText({ mac, clientId, uuid }: Pick<DhcpAsker, 'mac' | 'clientId' | 'uuid'>): string {
+function unknownMachineText({ mac, clientId, uuid }: Pick<DhcpClientIdentity, 'mac' | 'clientId' | 'uuid'>): string {
   const known = [
     ...(mac === undefined ? [] : [`the MAC address ${mac}`]),
     ...(clientId === undefined || mac !== undefined ? [] : [`the client id ${clientId.toString('hex')}`]),
@@ -118,7 +111,7 @@ function strangerText({ mac, clientId, uuid }: Pick<DhcpAsker, 'mac' | 'clientId
   return `no node has ${known.join(' or ') || 'what it is known by'}`;
 }
 
-// Answers are made once for each node and network: farms, nodes and registries are never changed, only replaced.
+// Cached by identity: farms, nodes and registries are immutable.
 const hosts = new WeakMap<Node, { readonly farm: Farm; readonly host: DhcpHost }>();
 const pools = new WeakMap<Network, { readonly registry: Registry; readonly pool: Pool }>();
 
@@ -130,7 +123,7 @@ function nodeHost(farm: Farm, node: Node): DhcpHost {
     name: node.name,
     address: node.address,
     options: mergedOptions([farm.options, node.network.options, node.profile.options, node.options]),
-    // The lease never ends: the node's root is mounted over this address, which nobody else gets in any case.
+    // Infinite lease: the address is reserved and the root mount depends on it.
     leaseSeconds: Number.POSITIVE_INFINITY,
   };
   hosts.set(node, { farm, host });
@@ -149,7 +142,7 @@ function networkHost(farm: Farm, network: Network): Pool['host'] {
   };
 }
 
-/** Joins lists of options, the most general list first. The last option of each code counts. */
+/** Merges option lists; the last option of each code wins. */
 function mergedOptions<Option extends Pick<FarmOption, 'code'>>(scopes: readonly (readonly Option[])[]): readonly Option[] {
   if (scopes.every((options) => options.length === 0)) return [];
   const merged = new Map<number, Option>();
@@ -170,7 +163,7 @@ export function networkPool(farm: Farm, registry: Registry, network: Network): P
     last: dynamic.last,
     subnet,
     leaseSeconds,
-    isReserved: (address) => registry.byAddress.has(address) || others.has(address) || reserved(network, address) !== undefined,
+    isReserved: (address) => registry.byAddress.has(address) || others.has(address) || reservedAddressReason(network, address) !== undefined,
     host: networkHost(farm, network),
   };
   pools.set(network, { registry, pool });

@@ -3,14 +3,14 @@
 const secondsOf: Readonly<Record<string, number>> = { '': 1, s: 1, m: 60, h: 3600, d: 86_400, w: 604_800 };
 const bytesOf: Readonly<Record<string, number>> = { '': 1, k: 1024, m: 1024 ** 2, g: 1024 ** 3, t: 1024 ** 4 };
 
-/** The longest lease with an end: 32 bits, of which all ones mean no end (RFC 2132 9.2). */
-export const longestSeconds = 0xffff_fffe;
+/** Longest finite lease; 0xffffffff means infinite (RFC 2132 9.2). */
+export const maxDurationSeconds = 0xffff_fffe;
 
 /** Returns seconds, 1 or more, and `Infinity` for `infinite`; undefined if the value is no duration. */
 export function parseDuration(value: string | number): number | undefined {
   if (value === 'infinite') return Number.POSITIVE_INFINITY;
   const seconds = quantity(value, /^(\d+)\s*([smhdw]?)$/i, secondsOf);
-  return seconds !== undefined && seconds <= longestSeconds ? seconds : undefined;
+  return seconds !== undefined && seconds <= maxDurationSeconds ? seconds : undefined;
 }
 
 /** Returns bytes, 1 or more; `k`, `m`, `g` and `t` are powers of 1024. */
@@ -18,8 +18,8 @@ export function parseSize(value: string | number): number | undefined {
   return quantity(value, /^(\d+)\s*([kmgt]?)(?:i?b)?$/i, bytesOf);
 }
 
-function quantity(value: string | number, shape: RegExp, units: Readonly<Record<string, number>>): number | undefined {
-  const [, digits, unit = ''] = shape.exec(String(value).trim()) ?? [];
+function quantity(value: string | number, pattern: RegExp, units: Readonly<Record<string, number>>): number | undefined {
+  const [, digits, unit = ''] = pattern.exec(String(value).trim()) ?? [];
   const product = Number(digits) * (units[unit.toLowerCase()] ?? Number.NaN);
   return Number.isSafeInteger(product) && product > 0 ? product : undefined;
 }

@@ -1,6 +1,6 @@
-// Finds nodes and networks of a farm by address, name or identity, as fast among 50,000 nodes as among two.
+// Indexes nodes and networks for constant-time lookup by address, name or identifier.
 import { type Ipv4, ipv4Number, type Mac, prefixMask } from '../../base/addresses.ts';
-import { cardsOf, type Farm, type Network, type Node, type RelayPort } from './farm.ts';
+import { macsOf, type Farm, type Network, type Node, type RelayPort } from './farm.ts';
 
 export interface Registry {
   readonly byMac: ReadonlyMap<Mac, Node>;
@@ -27,7 +27,7 @@ export function indexFarm(farm: Pick<Farm, 'networks' | 'nodes'>): Registry {
     const { clientId, uuid, relayPort } = node;
     byName.set(node.name, node);
     byAddress.set(node.address, node);
-    for (const card of cardsOf(node)) byMac.set(card, node);
+    for (const mac of macsOf(node)) byMac.set(mac, node);
     if (clientId !== undefined) byClientId.set(clientId.toString('hex'), node);
     if (uuid !== undefined) byUuid.set(uuid, node).set(swappedUuid(uuid), node);
     if (relayPort !== undefined) byRelayPort.set(relayPortKey(relayPort), node);
@@ -64,7 +64,7 @@ export function swappedUuid(uuid: string): string {
   return [swap(a), swap(b), swap(c), ...rest].join('-');
 }
 
-/** Returns one text for the ids of a relay's port. Equal ports have equal texts. */
+/** Returns the canonical map key of a relay port. */
 export function relayPortKey({ circuit, remote, relay }: RelayPort): string {
   return `${circuit?.toString('hex') ?? ''}/${remote?.toString('hex') ?? ''}/${relay ?? ''}`;
 }

@@ -1,23 +1,23 @@
 // The schema of farm.yaml: type, default and error message of every key. docs/reference/farm.yaml.md describes the keys.
 import * as z from 'zod';
 import { type Ipv4, ipv4Number, parseCidr, parseIpv4 } from '../../base/addresses.ts';
-import { nearest } from '../../base/complaints.ts';
+import { didYouMean } from '../../base/validation-errors.ts';
 import { FarmError } from '../../base/errors.ts';
 import type { LoaderChoice } from '../../boot/plan.ts';
 import { optionNames, parseCustomOption } from '../../dhcp/custom-options.ts';
-import { powerSchema, powerShapes } from '../../power/setting.ts';
-import { rootAccessShape, sharedSchema, sharedShape } from './access-setting.ts';
-import { groupShape, groupsSchema, sshKeySchema, userQuotaSchema, userShape, usersSchema } from './accounts.ts';
+import { powerSchema, powerSchemasByPath } from '../../power/setting.ts';
+import { rootAccessSchema, sharedSchema, sharedObjectSchema } from './access-setting.ts';
+import { groupSchema, groupsSchema, sshKeySchema, userQuotaSchema, userSchema, usersSchema } from './accounts.ts';
 import { bootActions } from './actions.ts';
-import { backupSchema, backupShapes } from './backup-setting.ts';
-import { batchSchema, batchShape } from './batch-setting.ts';
-import { macsSchema } from './cards-schema.ts';
-import { cardsIdentity, type FarmOption, type NodeIdentity, nameShape, nfsProcessesMax, type RelayPort } from './farm.ts';
+import { backupSchema, backupSchemasByPath } from './backup-setting.ts';
+import { batchSchema, batchObjectSchema } from './batch-setting.ts';
+import { macsSchema } from './macs-schema.ts';
+import { identityFromMacs, type FarmOption, type NodeIdentity, hostLabelPattern, nfsProcessesMax, type RelayPort } from './farm.ts';
 import { parseClientId, parseRelayId, parseUuid } from './identifiers.ts';
 import { kernelArgsSchema } from './kernel-args.ts';
-import { openmosixShape } from './openmosix-setting.ts';
-import { longestSeconds, parseDuration, parseSize } from './quantities.ts';
-import { serverUsersSchema, serverUsersShape } from './server-accounts.ts';
+import { openmosixSchema } from './openmosix-setting.ts';
+import { maxDurationSeconds, parseDuration, parseSize } from './quantities.ts';
+import { serverUsersSchema, serverUsersObjectSchema } from './server-accounts.ts';
 import { varsSchema } from './vars.ts';
 
 function issue(context: z.RefinementCtx, expected: string): never {
@@ -25,7 +25,7 @@ function issue(context: z.RefinementCtx, expected: string): never {
   return z.NEVER;
 }
 
-const nameSchema = z.string().regex(nameShape, 'expected a host name: letters, digits and inner hyphens, at most 63');
+const nameSchema = z.string().regex(hostLabelPattern, 'expected a host name: letters, digits and inner hyphens, at most 63');
 const portSchema = z.int().min(1).max(65_535);
 const addressSchema = z.string().transform((text, context) => parseIpv4(text) ?? issue(context, 'an IPv4 address such as 10.11.0.7'));
 const cidrSchema = z.string().transform((text, context) => parseCidr(text) ?? issue(context, 'an address with prefix length such as 10.11.0.1/24'));
@@ -38,7 +38,7 @@ const rangeSchema = z.string().transform((text, context): { first: Ipv4; last: I
 });
 const durationSchema = z
   .union([z.string(), z.number()], { error: 'expected a time such as 90s, 30m, 12h, 7d or infinite' })
-  .transform((value, context) => parseDuration(value) ?? issue(context, `a time such as 90s, 30m, 12h, 7d or infinite, at most ${longestSeconds} s`));
+  .transform((value, context) => parseDuration(value) ?? issue(context, `a time such as 90s, 30m, 12h, 7d or infinite, at most ${maxDurationSeconds} s`));
 const sizeSchema = z
   .union([z.string(), z.number()], { error: 'expected a size such as 64m or 1g' })
   .transform((value, context) => parseSize(value) ?? issue(context, 'a size such as 64m or 1g'));
@@ -79,13 +79,13 @@ function readOption(name: string, value: unknown, context: z.RefinementCtx): Far
     if (!(error instanceof FarmError)) throw error;
     const known = optionNames();
     const isUnknown = !/^\d+$/.test(name) && !known.includes(name);
-    const message = `${error.message}${isUnknown ? nearest(name, known) : ''}${error.hint === undefined ? '' : `; ${error.hint}`}`;
+    const message = `${error.message}${isUnknown ? didYouMean(name, known) : ''}${error.hint === undefined ? '' : `; ${error.hint}`}`;
     context.addIssue({ code: 'custom', path: [name], message });
     return undefined;
   }
 }
 
-const unknownShape = z.strictObject({
+const unknownObjectSchema = z.strictObject({
   policy: z.enum(['ignore', 'lease', 'register']),
   limit: z.int().min(1).max(65_535).optional(),
   window: durationSchema.optional(),
@@ -93,7 +93,7 @@ const unknownShape = z.strictObject({
 });
 /** `lease`, or `{ policy: register, limit: 32, ... }`. */
 const unknownSchema = z
-  .preprocess((value) => (typeof value === 'object' ? value : { policy: value }), unknownShape)
+  .preprocess((value) => (typeof value === 'object' ? value : { policy: value }), unknownObjectSchema)
   .superRefine((unknown, context) => {
     if (unknown.policy === 'register') return;
     for (const key of ['limit', 'window', 'profile'] as const) {
@@ -101,7 +101,7 @@ const unknownSchema = z
     }
   });
 
-const networkShape = z.strictObject({
+const networkSchema = z.strictObject({
   interface: z
     .string()
     .regex(/^[^\s/:]{1,15}$/, 'expected the name of a network interface, at most 15 characters')
@@ -120,21 +120,21 @@ const networkShape = z.strictObject({
 
 const loaderSchema = z.enum(['auto', 'ipxe', 'ipxe-snp', 'pxelinux', 'grub', 'shim', 'nbi'] satisfies readonly LoaderChoice[]);
 
-export const tagShape = /^[a-z0-9][a-z0-9._-]{0,62}$/i;
+export const tagNamePattern = /^[a-z0-9][a-z0-9._-]{0,62}$/i;
 
-const tagSchema = z.string().regex(tagShape, 'expected a tag: letters, digits, dots, hyphens and underscores, at most 63');
+const tagSchema = z.string().regex(tagNamePattern, 'expected a tag: letters, digits, dots, hyphens and underscores, at most 63');
 
 const tagsSchema = z
   .array(tagSchema)
   .default([])
   .transform((tags): readonly string[] => [...new Set(tags)]);
 
-const quotaShape = z.strictObject({ bytes: sizeSchema.optional(), objects: z.int().min(1).optional() });
+const quotaObjectSchema = z.strictObject({ bytes: sizeSchema.optional(), objects: z.int().min(1).optional() });
 /** `2g`, or `{ bytes: 2g, objects: 100000 }`. */
-const quotaSchema = z.preprocess((value) => (typeof value === 'object' ? value : { bytes: value }), quotaShape);
+const quotaSchema = z.preprocess((value) => (typeof value === 'object' ? value : { bytes: value }), quotaObjectSchema);
 
-/** Keys that profiles have for their nodes, and that a node may have itself. src/farm/config/inherit.ts has the defaults. */
-export const bootShape = z.strictObject({
+/** Profile keys that a node may override. Defaults are in inherit.ts. */
+export const bootSchema = z.strictObject({
   image: z
     .string()
     .regex(/^[a-z0-9][a-z0-9._-]*$/, 'expected an image name such as debian-13')
@@ -146,24 +146,24 @@ export const bootShape = z.strictObject({
   boot: z.enum(bootActions).optional(),
   quota: quotaSchema.optional(),
   power: powerSchema.optional(),
-  openmosix: openmosixShape.optional(),
+  openmosix: openmosixSchema.optional(),
 });
 
-const profileShape = z.strictObject({
-  ...bootShape.shape,
+const profileSchema = z.strictObject({
+  ...bootSchema.shape,
   inherit: z.string().optional(),
-  root_access: rootAccessShape.optional(),
+  root_access: rootAccessSchema.optional(),
   shared: z.array(sharedSchema).optional(),
   tags: tagsSchema,
   vars: varsSchema.optional(),
   options: optionsSchema,
 });
 
-const relayPortShape = z.strictObject(
+const relayPortObjectSchema = z.strictObject(
   { circuit: relayIdSchema.optional(), remote: relayIdSchema.optional(), relay: addressSchema.optional() },
   { error: ({ code }) => (code === 'invalid_type' ? 'expected what the relay adds, such as { circuit: "eth0" }' : undefined) },
 );
-const relayPortSchema = relayPortShape.transform(({ circuit, remote, relay }, context): RelayPort => {
+const relayPortSchema = relayPortObjectSchema.transform(({ circuit, remote, relay }, context): RelayPort => {
   if (circuit === undefined && remote === undefined) return issue(context, '`circuit` or `remote`, or both');
   return { ...(circuit === undefined ? {} : { circuit }), ...(remote === undefined ? {} : { remote }), ...(relay === undefined ? {} : { relay }) };
 });
@@ -171,8 +171,8 @@ const relayPortSchema = relayPortShape.transform(({ circuit, remote, relay }, co
 /** openMosix ids are 16 bits, 0 means "not a member". */
 export const idMax = 65_535;
 
-export const nodeShape = z.strictObject({
-  ...bootShape.shape,
+export const nodeSchema = z.strictObject({
+  ...bootSchema.shape,
   id: z.int().min(1).max(idMax),
   mac: macsSchema.optional(),
   client_id: clientIdSchema.optional(),
@@ -185,23 +185,23 @@ export const nodeShape = z.strictObject({
   options: optionsSchema,
 });
 
-const tlsShape = z
+const tlsSchema = z
   .strictObject({ certificate: z.string().min(1).optional(), key: z.string().min(1).optional(), port: portSchema.default(443) })
   .refine(
     ({ certificate, key }) => (certificate === undefined) === (key === undefined),
     'expected both `certificate` and `key`, or neither: then farm makes them',
   );
-const pageShape = z.strictObject({ group: z.string().min(1).optional() });
-const tftpShape = z.strictObject({
+const pageSchema = z.strictObject({ group: z.string().min(1).optional() });
+const tftpSchema = z.strictObject({
   single_port: z.boolean().default(false),
   // RFC 2348 allows 8 to 65464. Without this key blocks fit the frames of the interface.
   largest_block: z.int().min(512).max(65_464).optional(),
 });
-const nfsShape = z.strictObject({ processes: z.int().min(1).max(nfsProcessesMax).optional() });
-const uploadShape = z.strictObject({ limit: sizeSchema.default(1024 ** 3), replace: z.boolean().default(true) });
+const nfsSchema = z.strictObject({ processes: z.int().min(1).max(nfsProcessesMax).optional() });
+const uploadSchema = z.strictObject({ limit: sizeSchema.default(1024 ** 3), replace: z.boolean().default(true) });
 
-/** The schema of a tag in `tags:`. Tags need not stand there. */
-const tagSettingsShape = z.strictObject({ vars: varsSchema.optional() });
+/** An entry of `tags:`. Declaring a tag is optional. */
+const tagSettingsSchema = z.strictObject({ vars: varsSchema.optional() });
 
 /** The schema of a map from names to values, which may be empty, as `nodes:` is in a new farm. */
 function named<Value extends z.ZodType>(values: Value) {
@@ -221,74 +221,74 @@ export const farmSchema = z.strictObject({
   lease_time: durationSchema.default(43_200),
   unknown: unknownSchema.default({ policy: 'ignore' }),
   options: optionsSchema,
-  tls: tlsShape.optional(),
-  page: pageShape.optional(),
-  tftp: tftpShape.default({ single_port: false }),
-  nfs: nfsShape.default({}),
-  upload: uploadShape.optional(),
+  tls: tlsSchema.optional(),
+  page: pageSchema.optional(),
+  tftp: tftpSchema.default({ single_port: false }),
+  nfs: nfsSchema.default({}),
+  upload: uploadSchema.optional(),
   backup: backupSchema,
   batch: batchSchema.optional(),
   reserve: z.union([z.literal(0), sizeSchema]).default(512 * 1024 ** 2),
   ssh_keys: z.array(sshKeySchema).default([]),
   vars: varsSchema.optional(),
   tags: z
-    .record(tagSchema, tagSettingsShape)
+    .record(tagSchema, tagSettingsSchema)
     .nullish()
     .transform((tags) => tags ?? {}),
   users: usersSchema,
   user_quota: userQuotaSchema.optional(),
   groups: groupsSchema,
   users_from_server: serverUsersSchema.optional(),
-  networks: z.record(nameSchema, networkShape).refine((networks) => Object.keys(networks).length > 0, 'expected at least one network'),
-  profiles: named(profileShape).default({ default: profileShape.parse({}) }),
-  nodes: named(nodeShape).default({}),
+  networks: z.record(nameSchema, networkSchema).refine((networks) => Object.keys(networks).length > 0, 'expected at least one network'),
+  profiles: named(profileSchema).default({ default: profileSchema.parse({}) }),
+  nodes: named(nodeSchema).default({}),
 });
 
-export type FarmText = z.output<typeof farmSchema>;
-export type NetworkText = FarmText['networks'][string];
-export type NodeText = FarmText['nodes'][string];
-export type UnknownText = FarmText['unknown'];
+export type FarmConfig = z.output<typeof farmSchema>;
+export type NetworkConfig = FarmConfig['networks'][string];
+export type NodeConfig = FarmConfig['nodes'][string];
+export type UnknownPolicyConfig = FarmConfig['unknown'];
 
 /** The schema of every map of farm.yaml by its path, where `*` is a name or a position in a list. */
-export const shapes: Readonly<Record<string, z.ZodObject>> = {
+export const schemasByPath: Readonly<Record<string, z.ZodObject>> = {
   '': farmSchema,
-  unknown: unknownShape,
-  tls: tlsShape,
-  page: pageShape,
-  tftp: tftpShape,
-  nfs: nfsShape,
-  upload: uploadShape,
-  'tags.*': tagSettingsShape,
-  ...backupShapes,
-  batch: batchShape,
-  'users.*': userShape,
-  'groups.*': groupShape,
-  users_from_server: serverUsersShape,
-  'networks.*': networkShape,
-  'networks.*.unknown': unknownShape,
-  'profiles.*': profileShape,
-  'profiles.*.quota': quotaShape,
-  'profiles.*.root_access': rootAccessShape,
-  'profiles.*.shared.*': sharedShape,
-  'profiles.*.openmosix': openmosixShape,
-  'nodes.*': nodeShape,
-  'nodes.*.quota': quotaShape,
-  'nodes.*.openmosix': openmosixShape,
-  'nodes.*.relay_port': relayPortShape,
-  ...Object.fromEntries(['profiles', 'nodes'].flatMap((of) => Object.entries(powerShapes).map(([path, shape]) => [`${of}.*.${path}`, shape]))),
+  unknown: unknownObjectSchema,
+  tls: tlsSchema,
+  page: pageSchema,
+  tftp: tftpSchema,
+  nfs: nfsSchema,
+  upload: uploadSchema,
+  'tags.*': tagSettingsSchema,
+  ...backupSchemasByPath,
+  batch: batchObjectSchema,
+  'users.*': userSchema,
+  'groups.*': groupSchema,
+  users_from_server: serverUsersObjectSchema,
+  'networks.*': networkSchema,
+  'networks.*.unknown': unknownObjectSchema,
+  'profiles.*': profileSchema,
+  'profiles.*.quota': quotaObjectSchema,
+  'profiles.*.root_access': rootAccessSchema,
+  'profiles.*.shared.*': sharedObjectSchema,
+  'profiles.*.openmosix': openmosixSchema,
+  'nodes.*': nodeSchema,
+  'nodes.*.quota': quotaObjectSchema,
+  'nodes.*.openmosix': openmosixSchema,
+  'nodes.*.relay_port': relayPortObjectSchema,
+  ...Object.fromEntries(['profiles', 'nodes'].flatMap((of) => Object.entries(powerSchemasByPath).map(([path, shape]) => [`${of}.*.${path}`, shape]))),
 };
 
 /** Returns the keys that the map at `path` may have. */
 export function keysAt(path: readonly PropertyKey[]): readonly string[] {
   const isNamed = ['tags', 'users', 'groups', 'networks', 'profiles', 'nodes'].includes(String(path[0]));
   const pattern = path.map((key, index) => ((index === 1 && isNamed) || typeof key === 'number' ? '*' : String(key))).join('.');
-  return Object.keys(shapes[pattern]?.shape ?? {});
+  return Object.keys(schemasByPath[pattern]?.shape ?? {});
 }
 
 /** Returns the identities of a node of farm.yaml. */
-export function identityOf({ mac: macs = [], client_id: clientId, uuid, relay_port: relayPort }: NodeText): NodeIdentity {
+export function identityOf({ mac: macs = [], client_id: clientId, uuid, relay_port: relayPort }: NodeConfig): NodeIdentity {
   return {
-    ...cardsIdentity(macs),
+    ...identityFromMacs(macs),
     ...(clientId === undefined ? {} : { clientId }),
     ...(uuid === undefined ? {} : { uuid }),
     ...(relayPort === undefined ? {} : { relayPort }),

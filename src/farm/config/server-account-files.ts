@@ -1,7 +1,7 @@
 // Reads the server's passwd, group and shadow files for `users_from_server`. Accounts of LDAP and NIS are not in them.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, sentence } from '../../base/errors.ts';
+import { FarmError, errorMessage } from '../../base/errors.ts';
 import type { Farm } from './farm.ts';
 import { type ServerAccounts, serverAccounts, withServerAccounts } from './server-accounts.ts';
 
@@ -17,7 +17,7 @@ export function readServerAccounts({ usersFromServer: wanted }: Pick<Farm, 'user
       return readFileSync(path, 'utf8');
     } catch (error) {
       const hint = name === 'shadow' ? 'run it as root or as a user in the group shadow; or leave out `passwords` of `users_from_server`' : 'make it readable';
-      throw new FarmError('users.unreadable', `${path} cannot be read: ${sentence(error)}`, hint, error);
+      throw new FarmError('users.unreadable', `${path} cannot be read: ${errorMessage(error)}`, hint, error);
     }
   };
   const texts = { passwd: read('passwd'), group: read('group') };
@@ -25,7 +25,7 @@ export function readServerAccounts({ usersFromServer: wanted }: Pick<Farm, 'user
     return serverAccounts(wanted, { ...texts, shadow: read('shadow') });
   } catch (error) {
     if (wanted.passwords || !(error instanceof FarmError)) throw error;
-    // Without passwords the file only says which accounts are closed, so a server that may not read it goes on with a warning.
+    // Without passwords, shadow only supplies lock and expiry status, so just warn.
     const found = serverAccounts(wanted, { ...texts, shadow: '' });
     if (found.users.length === 0) return found;
     const warning = `locked and expired accounts stay open to ssh keys on nodes: ${error.message}; run farm as root or in the group shadow, as a new unit of farm unit --user NAME does`;

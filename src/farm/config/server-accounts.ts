@@ -1,4 +1,4 @@
-// Picks the server's accounts that nodes get by `users_from_server` from the texts of passwd(5), group(5) and shadow(5).
+// Selects the accounts for `users_from_server` from passwd(5), group(5) and shadow(5).
 import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
 import { shadowFields, shadowStatus } from './account-status.ts';
@@ -14,7 +14,7 @@ const range = z.string({ error: 'expected numbers of users such as 1000-59999' }
   return z.NEVER;
 });
 
-export const serverUsersShape = z.strictObject({
+export const serverUsersObjectSchema = z.strictObject({
   uids: range,
   passwords: z.boolean().default(false),
   groups: z.array(z.string().min(1)).default([]),
@@ -22,7 +22,7 @@ export const serverUsersShape = z.strictObject({
 });
 /** `1000-59999`, or `{ uids: 1000-59999, passwords: true, ... }`. */
 export const serverUsersSchema = z
-  .preprocess((value) => (typeof value === 'object' ? value : { uids: value }), serverUsersShape)
+  .preprocess((value) => (typeof value === 'object' ? value : { uids: value }), serverUsersObjectSchema)
   .transform(({ uids, ...rest }): ServerUsers => ({ ...uids, ...rest }));
 
 /** The texts of the files. `shadow` is empty if it cannot be read and no passwords are wanted. */
@@ -35,17 +35,17 @@ export interface AccountTexts {
 export interface ServerAccounts {
   readonly users: readonly UserAccount[];
   readonly groups: readonly Group[];
-  /** Sentences about accounts in the range that nodes do not have, or have without their password. */
+  /** Accounts in range that were skipped or lost their password. */
   readonly warnings: readonly string[];
 }
 
-/** Returns true for the numbers of systemd and of `nobody`, which are no people (systemd's UIDS-GIDS.md). */
-const isTaken = (id: number): boolean => id >= 60_001 && id <= 65_535;
+/** Ids reserved for systemd and `nobody` (systemd's UIDS-GIDS.md). */
+const isReservedId = (id: number): boolean => id >= 60_001 && id <= 65_535;
 
-/** Returns the wanted accounts of the files. The first of two accounts with one name or number counts, as for getpwnam(3). */
+/** Returns the selected accounts. Among duplicates the first wins, as in getpwnam(3). */
 export function serverAccounts(wanted: ServerUsers, { passwd, group, shadow }: AccountTexts): ServerAccounts {
   const warnings: string[] = [];
-  const inRange = (id: number): boolean => id >= wanted.first && id <= wanted.last && !isTaken(id);
+  const inRange = (id: number): boolean => id >= wanted.first && id <= wanted.last && !isReservedId(id);
   const groupLines = fields(group, 4).flatMap(([name = '', , gid = '', members = '']) => {
     return /^\d{1,10}$/.test(gid) ? [{ name, gid: Number(gid), members: members.split(',') }] : [];
   });
@@ -55,9 +55,9 @@ export function serverAccounts(wanted: ServerUsers, { passwd, group, shadow }: A
   for (const [name = '', hash = '', uidText = '', gidText = '', gecos = '', home = '', shell = ''] of fields(passwd, 7)) {
     const [uid, gid] = [uidText, gidText].map((text) => (/^\d{1,10}$/.test(text) ? Number(text) : Number.NaN));
     if (uid === undefined || gid === undefined || !inRange(uid) || wanted.except.includes(name)) continue;
-    const fault = names.has(name) || uids.has(uid) ? 'another account has its name or number' : faultOf(name, gid, home, shell);
-    if (fault !== undefined) {
-      warnings.push(`${printable(name)} (uid ${uid}) is left out: ${fault}`);
+    const problem = names.has(name) || uids.has(uid) ? 'another account has its name or number' : accountProblem(name, gid, home, shell);
+    if (problem !== undefined) {
+      warnings.push(`${printable(name)} (uid ${uid}) is left out: ${problem}`);
       continue;
     }
     names.add(name);
@@ -80,8 +80,8 @@ export function serverAccounts(wanted: ServerUsers, { passwd, group, shadow }: A
     });
   }
   const primary = new Set(users.map(({ gid }) => gid));
-  const groups = groupLines.filter(({ gid }) => gid >= firstId && !isTaken(gid) && (inRange(gid) || primary.has(gid)));
-  return { users: users.sort((a, b) => a.uid - b.uid), groups: sound(groups, warnings), warnings };
+  const groups = groupLines.filter(({ gid }) => gid >= firstId && !isReservedId(gid) && (inRange(gid) || primary.has(gid)));
+  return { users: users.sort((a, b) => a.uid - b.uid), groups: validGroups(groups, warnings), warnings };
 }
 
 /** Returns the lines that have at least `count` fields. Lines of NIS (`+`) and damaged lines are left out. */
@@ -92,21 +92,21 @@ function fields(text: string, count: number): readonly (readonly string[])[] {
     .filter((parts) => parts.length >= count && /^[^+#-]/.test(parts[0] ?? ''));
 }
 
-function faultOf(name: string, gid: number, home: string, shell: string): string | undefined {
-  if (!accountNameSchema.safeParse(name).success) return 'its name is none that nodes can have: small letters, digits, `.`, `-` and `_`, at most 31';
-  if (!Number.isInteger(gid) || gid === 0 || gid > lastId || isTaken(gid)) return `its group ${gid} is no group of people`;
+function accountProblem(name: string, gid: number, home: string, shell: string): string | undefined {
+  if (!accountNameSchema.safeParse(name).success) return 'its name is not valid on nodes: lowercase letters, digits, `.`, `-` and `_`, at most 31';
+  if (!Number.isInteger(gid) || gid === 0 || gid > lastId || isReservedId(gid)) return `its group ${gid} is not a user group`;
   if (!pathSchema.safeParse(home).success) return `its home ${printable(home)} is no plain path`;
   return shell === '' || pathSchema.safeParse(shell).success ? undefined : `its shell ${printable(shell)} is no plain path`;
 }
 
-function sound(lines: readonly Group[], warnings: string[]): readonly Group[] {
+function validGroups(lines: readonly Group[], warnings: string[]): readonly Group[] {
   const [names, gids] = [new Set<string>(), new Set<number>()];
   const groups: Group[] = [];
   for (const { name, gid } of lines) {
-    const isTwice = names.has(name) || gids.has(gid);
-    if (isTwice || !accountNameSchema.safeParse(name).success) {
-      const fault = isTwice ? 'another group has its name or number' : 'its name is none that nodes can have';
-      warnings.push(`group ${printable(name)} (gid ${gid}) is left out: ${fault}`);
+    const isDuplicate = names.has(name) || gids.has(gid);
+    if (isDuplicate || !accountNameSchema.safeParse(name).success) {
+      const problem = isDuplicate ? 'another group has its name or number' : 'its name is not valid on nodes';
+      warnings.push(`group ${printable(name)} (gid ${gid}) is left out: ${problem}`);
       continue;
     }
     names.add(name);
@@ -116,7 +116,7 @@ function sound(lines: readonly Group[], warnings: string[]): readonly Group[] {
   return groups.sort((a, b) => a.gid - b.gid);
 }
 
-/** Returns the full name: the first part of the field, without characters that neither JSON nor a line with colons could hold. */
+/** Returns the first GECOS field, without characters unsafe in JSON or passwd. */
 function fullNameOf(gecos: string): string | undefined {
   const name = (gecos.split(',', 1)[0] ?? '')
     .replace(/[\p{Cc}"\\]/gu, '')
@@ -129,7 +129,7 @@ function fullNameOf(gecos: string): string | undefined {
 function passwordOf(name: string, hash: string, warnings: string[]): string | undefined {
   if (hash === '' || /^[!*]/.test(hash)) return undefined;
   if (/^\$[0-9a-z]{1,8}\$[!-9;-~]{8,400}$/.test(hash)) return hash;
-  warnings.push(`${name} has no password on nodes: its hash is of an old kind; let it be set anew with passwd`);
+  warnings.push(`${name} has no password on nodes: its hash type is obsolete; set it again with passwd`);
   return undefined;
 }
 
@@ -137,7 +137,7 @@ function printable(text: string): string {
   return JSON.stringify(text.slice(0, 64)).slice(1, -1);
 }
 
-/** Returns the farm with the server's accounts beside its own. Throws `FarmError` `users.conflict` if both have the same name or number. */
+/** Merges in the server's accounts. Throws `FarmError` `users.conflict` on a duplicate name or id. */
 export function withServerAccounts(farm: Farm, { users, groups }: Pick<ServerAccounts, 'users' | 'groups'>): Farm {
   const conflicts: string[] = [];
   const [byName, byUid] = [new Map(farm.users.map((user) => [user.name, user])), new Map(farm.users.map((user) => [user.uid, user]))];

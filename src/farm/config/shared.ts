@@ -1,22 +1,22 @@
 // Rules of shared paths, directories that several nodes have in common: which paths are allowed, and their file handles.
 import { createHash } from 'node:crypto';
-import type { Complaint } from '../../base/complaints.ts';
+import type { ValidationIssue } from '../../base/validation-errors.ts';
 import { checkpointsPath } from '../../cluster/messages/server/jobs.ts';
 import { type Access, overflowId } from '../../nfs/access.ts';
 
 /** A directory of the nodes' roots that is one tree for all nodes whose profiles share it. */
 export interface SharedPath {
-  /** The path on the nodes, such as `/home`. `sharedPathFault` says which paths are allowed. */
+  /** Path on the nodes, such as `/home`; validated by `sharedPathProblem`. */
   readonly path: string;
   /** The number in file handles: `sharedOwner` of the path. */
   readonly owner: number;
   readonly access: Access;
-  /** True if names with tags are versions of files there, too. */
+  /** Whether tagged file names are resolved here. */
   readonly tags: boolean;
 }
 
 /** Characters that need no quotes in fstab(5), in a mount call and in names of the server's file system. */
-const pathShape = /^(\/[A-Za-z0-9._+@-]+)+$/;
+const pathPattern = /^(\/[A-Za-z0-9._+@-]+)+$/;
 /** The longest name between two slashes, and the longest path: MNTPATHLEN of the MOUNT protocol. */
 const nameMax = 255;
 const pathMax = 1024;
@@ -26,7 +26,7 @@ const own = 'each node needs its own';
 const linux = 'Linux mounts its own there';
 
 /** Paths that cannot be shared, each with the reason. The directories above them and below them cannot be shared either. */
-const needed: Readonly<Record<string, string>> = {
+const unshareablePaths: Readonly<Record<string, string>> = {
   '/bin': before,
   '/boot': before,
   '/dev': linux,
@@ -52,15 +52,15 @@ const needed: Readonly<Record<string, string>> = {
 const exempt = '/usr/local';
 
 /** Returns the reason why this path cannot be shared, or undefined if it can. */
-export function sharedPathFault(path: string): string | undefined {
+export function sharedPathProblem(path: string): string | undefined {
   if (path === '/') return 'expected a directory below the root: what nodes have in common of / is their image';
   const names = path.split('/');
-  if (!pathShape.test(path) || names.includes('.') || names.includes('..')) {
+  if (!pathPattern.test(path) || names.includes('.') || names.includes('..')) {
     return 'expected a path such as /home: from the root, of letters, digits and . _ + @ -, without `.`, `..` and a / at its end';
   }
   if (path.length > pathMax || names.some((name) => name.length > nameMax)) return `expected at most ${pathMax} characters, ${nameMax} between two /`;
   if (isWithin(exempt, path)) return undefined;
-  for (const [other, why] of Object.entries(needed)) {
+  for (const [other, why] of Object.entries(unshareablePaths)) {
     if (isWithin(other, path)) return `${path} cannot be shared: ${why}`;
     if (isWithin(path, other)) return `${path} cannot be shared: ${other} is in it, and ${why}`;
   }
@@ -74,7 +74,7 @@ function isWithin(outer: string, inner: string): boolean {
 /** The smallest owner of a shared tree in file handles. Owners of private trees are node ids of 16 bits. */
 export const firstSharedOwner = 0x8000_0000;
 
-/** Returns the owner of a shared tree in file handles. The path alone decides, so that handles stay valid when profiles change. */
+/** Returns a shared tree's owner id in file handles. It depends only on the path, so handles survive profile changes. */
 export function sharedOwner(path: string): number {
   return (createHash('sha256').update(path).digest().readUInt32BE(0) | firstSharedOwner) >>> 0;
 }
@@ -92,7 +92,7 @@ export function mountable({ shared }: { readonly shared: readonly SharedPath[] }
   return [...shared, checkpointsShared];
 }
 
-/** Returns the shared path that `path` lies in, and the rest of `path` below that; undefined if `path` lies in none of them. */
+/** Returns the shared path containing `path`, if any, and the remainder. */
 export function findShared(shared: readonly SharedPath[], path: string): { readonly shared: SharedPath; readonly within: string } | undefined {
   const normal = `/${path
     .split('/')
@@ -102,26 +102,26 @@ export function findShared(shared: readonly SharedPath[], path: string): { reado
   return found === undefined ? undefined : { shared: found, within: normal.slice(found.path.length + 1) };
 }
 
-/** Complains of shared paths that lie in one another, even in different profiles: a path is one tree for all profiles. */
-export function sharedComplaints(
+/** Rejects nested shared paths, even across profiles, since all profiles share one tree per path. */
+export function sharedPathErrors(
   profiles: Readonly<Record<string, { readonly shared?: readonly { readonly path: string }[] | undefined }>>,
-): readonly Complaint[] {
-  const complaints: Complaint[] = [];
+): readonly ValidationIssue[] {
+  const errors: ValidationIssue[] = [];
   const seen: { readonly profile: string; readonly path: string }[] = [];
   const owners = new Map<number, string>([[checkpointsShared.owner, checkpointsPath]]);
   for (const [profile, { shared = [] }] of Object.entries(profiles)) {
     for (const [index, { path }] of shared.entries()) {
-      const complain = (message: string) => complaints.push({ path: ['profiles', profile, 'shared', index], message });
+      const addError = (message: string) => errors.push({ path: ['profiles', profile, 'shared', index], message });
       const nested = seen.find((other) => other.path !== path && (isWithin(other.path, path) || isWithin(path, other.path)));
       const owner = owners.get(sharedOwner(path)) ?? path;
       if (isWithin(path, checkpointsPath) || isWithin(checkpointsPath, path)) {
-        complain(`${path} cannot be shared: ${checkpointsPath} is the farm's own, for checkpoints of jobs`);
-      } else if (seen.some((other) => other.profile === profile && other.path === path)) complain(`${path} is here twice`);
-      else if (nested !== undefined) complain(`${path} and ${nested.path}, which profile ${nested.profile} shares, lie in one another: a tree has one place`);
-      else if (owner !== path) complain(`${path} and ${owner} have one number in file handles, by chance: name one of them differently`);
+        addError(`${path} cannot be shared: ${checkpointsPath} is the farm's own, for checkpoints of jobs`);
+      } else if (seen.some((other) => other.profile === profile && other.path === path)) addError(`${path} is here twice`);
+      else if (nested !== undefined) addError(`${path} and ${nested.path}, which profile ${nested.profile} shares, lie in one another: a tree has one place`);
+      else if (owner !== path) addError(`${path} and ${owner} have one number in file handles, by chance: name one of them differently`);
       seen.push({ profile, path });
       owners.set(sharedOwner(path), owner);
     }
   }
-  return complaints;
+  return errors;
 }

@@ -1,4 +1,4 @@
-// Writes the SSH host keys of nodes, and checks public keys of people: OpenSSH's PROTOCOL.key, RFC 4253 6.6, RFC 8709.
+// Generates SSH host keys and validates user keys: OpenSSH's PROTOCOL.key, RFC 4253 6.6, RFC 8709.
 import { createHmac, createPrivateKey, createPublicKey } from 'node:crypto';
 
 export interface HostKey {
@@ -16,7 +16,7 @@ const blockBytes = 8;
 /** Characters of base64 a line, as ssh-keygen writes. */
 const lineLength = 70;
 
-/** Derives the seed of a node's host key from the farm's secret, without telling anything of the secret. A name always has the same key, because people know hosts by name. */
+/** Derives a host key seed from the farm secret, one-way. Keyed by node name, like known_hosts. */
 export function hostKeySeed(secret: Buffer, node: string): Buffer {
   return createHmac('sha256', secret).update(`ssh host key\0${node}`).digest();
 }
@@ -33,7 +33,7 @@ export function hostKeyText(seed: Buffer, point: Buffer): HostKey {
   const file = Buffer.from(blankKey);
   for (const at of points) file.set(point, at);
   file.set(seed, seedAt);
-  // Two equal numbers tell a reader that it has deciphered rightly; they need not be random where there is no cipher.
+  // Two equal check integers verify decryption; without a cipher they need not be random.
   const check = createHmac('sha256', seed).update('check').digest();
   for (const at of [secretAt, secretAt + 4]) file.set(check.subarray(0, 4), at);
   const text = file.toString('base64');
@@ -52,19 +52,19 @@ function number(value: number): Buffer {
 }
 
 /** Puts the length before a value: `string` of RFC 4251 5. */
-function lengthed(value: string | Buffer): Buffer {
+function lengthPrefixed(value: string | Buffer): Buffer {
   const bytes = Buffer.from(value);
   return Buffer.concat([number(bytes.length), bytes]);
 }
 
-/** The bytes that all keys have in common, with zeros for seed, point and check. They are made once, because a farm has thousands of keys. */
+/** Key template with zeroed seed, point and check, built once for thousands of keys. */
 const blank = Buffer.alloc(32);
-const publicBlob = Buffer.concat([lengthed(ed25519), lengthed(blank)]);
+const publicBlob = Buffer.concat([lengthPrefixed(ed25519), lengthPrefixed(blank)]);
 const publicBytes = publicBlob.length;
-const beforePublic = Buffer.concat([Buffer.from('openssh-key-v1\0'), lengthed('none'), lengthed('none'), lengthed(''), number(1), number(publicBytes)]);
-const secretPart = Buffer.concat([Buffer.alloc(8), publicBlob, lengthed(Buffer.concat([blank, blank])), lengthed('')]);
+const beforePublic = Buffer.concat([Buffer.from('openssh-key-v1\0'), lengthPrefixed('none'), lengthPrefixed('none'), lengthPrefixed(''), number(1), number(publicBytes)]);
+const secretPart = Buffer.concat([Buffer.alloc(8), publicBlob, lengthPrefixed(Buffer.concat([blank, blank])), lengthPrefixed('')]);
 const padding = Buffer.from(Array.from({ length: (blockBytes - (secretPart.length % blockBytes)) % blockBytes }, (_, index) => index + 1));
-const blankKey = Buffer.concat([beforePublic, publicBlob, lengthed(Buffer.concat([secretPart, padding]))]);
+const blankKey = Buffer.concat([beforePublic, publicBlob, lengthPrefixed(Buffer.concat([secretPart, padding]))]);
 const publicAt = beforePublic.length;
 const secretAt = publicAt + publicBytes + 4;
 const seedAt = secretAt + 8 + publicBytes + 4;
@@ -80,8 +80,8 @@ const keyTypes: readonly string[] = [
   'sk-ecdsa-sha2-nistp256@openssh.com',
 ];
 
-/** Returns what a line of authorized_keys without options should be, or undefined if the line is right. */
-export function publicKeyFault(line: string): string | undefined {
+/** Validates an authorized_keys line without options. Returns what was expected, or undefined if valid. */
+export function publicKeyProblem(line: string): string | undefined {
   if (/-----BEGIN/.test(line)) return 'a public key, not a private one: what the file ending in .pub has';
   if (/\p{Cc}/u.test(line)) return 'one line: what the file ending in .pub has';
   const [type = '', base64 = ''] = line.split(' ');
@@ -90,7 +90,7 @@ export function publicKeyFault(line: string): string | undefined {
   const blob = Buffer.from(base64, 'base64');
   if (blob.toString('base64') !== base64 || blob.length <= 4 + type.length) return `${wanted}: what follows ${type} is cut off or altered`;
   // The key itself begins with the type, too, with the length before it.
-  if (!blob.subarray(0, 4 + type.length).equals(lengthed(type))) return `${wanted}: what follows ${type} is no such key`;
+  if (!blob.subarray(0, 4 + type.length).equals(lengthPrefixed(type))) return `${wanted}: what follows ${type} is no such key`;
   for (let at = 0; at < blob.length; ) {
     const length = at + 4 <= blob.length ? blob.readUInt32BE(at) : blob.length;
     at += 4 + length;

@@ -1,10 +1,10 @@
-// The setting `vars:` of farm.yaml: values that people make up for their own templates, for the farm, a profile, a tag or a node.
+// The `vars:` setting: user-defined template values per farm, profile, tag or node.
 import { type Document, isMap, isNode } from 'yaml';
 import * as z from 'zod';
-import type { Complaint } from '../../base/complaints.ts';
+import type { ValidationIssue } from '../../base/validation-errors.ts';
 import { keepSpelling } from '../../base/yaml-value.ts';
 
-/** A value of `vars:`, at any depth. In a map `null` takes away what places further off say. */
+/** In a map, `null` removes an inherited value. */
 type Var = string | number | boolean | null | readonly Var[] | Vars;
 
 export interface Vars {
@@ -20,20 +20,20 @@ export interface VarsLayer {
 
 export const varsSchema = z.unknown().transform((value, context): Vars => {
   if (value === null || value === undefined) return {};
-  for (const { path, message } of faults(value, [])) context.addIssue({ code: 'custom', path: [...path], message });
+  for (const { path, message } of varErrors(value, [])) context.addIssue({ code: 'custom', path: [...path], message });
   if (isVars(value)) return value;
   context.addIssue({ code: 'custom', message: 'expected names with values' });
   return z.NEVER;
 });
 
-/** Complains of the parts of `value` that no template could use. */
-function* faults(value: unknown, path: readonly PropertyKey[]): Iterable<Complaint> {
+/** Reports values that templates cannot use. */
+function* varErrors(value: unknown, path: readonly PropertyKey[]): Iterable<ValidationIssue> {
   if (Array.isArray(value)) {
     for (const [index, item] of value.entries()) {
       if (item === null) yield { path: [...path, index], message: 'it is empty: expected a value, or no entry' };
-      else yield* faults(item, [...path, index]);
+      else yield* varErrors(item, [...path, index]);
     }
-  } else if (isVars(value)) for (const [name, part] of Object.entries(value)) yield* faults(part, [...path, name]);
+  } else if (isVars(value)) for (const [name, part] of Object.entries(value)) yield* varErrors(part, [...path, name]);
   else if (value !== null && !['string', 'number', 'boolean'].includes(typeof value)) {
     yield { path, message: 'expected text, a number, true, false, a list, or names with values' };
   }
@@ -43,7 +43,7 @@ function isVars(value: unknown): value is Vars {
   return typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype;
 }
 
-/** Returns a function that gives a node the places whose `vars:` count for it, the nearest first. Nodes without their own share one list. */
+/** Returns a function listing a node's `vars:` layers, most specific first. Nodes without their own share a list. */
 export function varsLayers({
   vars,
   profiles,
@@ -63,14 +63,14 @@ export function varsLayers({
   };
 }
 
-interface Said {
+interface HasVars {
   readonly vars?: Vars | undefined;
 }
 
-/** The parts of a farm.yaml that have `vars:`, but for its nodes. */
-interface VarsText extends Said {
-  readonly profiles: Readonly<Record<string, Said>>;
-  readonly tags: Readonly<Record<string, Said>>;
+/** The sections with `vars:`, excluding nodes. */
+interface VarsText extends HasVars {
+  readonly profiles: Readonly<Record<string, HasVars>>;
+  readonly tags: Readonly<Record<string, HasVars>>;
 }
 
 /** A profile's name, and those of the profiles that it inherits from. */
@@ -79,18 +79,18 @@ interface Lineage {
   readonly ancestors: readonly string[];
 }
 
-/** A value as it counts for one node, and the place that says it. */
-export interface SaidVar {
+/** A node's effective value and its origin. */
+export interface ResolvedVar {
   /** `vars.ntp.server` */
   readonly key: string;
   readonly value: Var;
   readonly from: string;
 }
 
-/** Joins the places that count for a node, the nearest first. Maps are joined name by name, at every depth; of other values the nearest one counts. */
-export function joinedVars(layers: readonly VarsLayer[]): { readonly vars: Vars; readonly said: readonly SaidVar[] } {
-  const said: SaidVar[] = [];
-  const vars = joined(
+/** Merges layers, most specific first. Maps merge recursively; otherwise the first value wins. */
+export function mergeVars(layers: readonly VarsLayer[]): { readonly vars: Vars; readonly said: readonly ResolvedVar[] } {
+  const said: ResolvedVar[] = [];
+  const vars = mergeValues(
     layers.map(({ where, vars: value }) => ({ from: where, value })),
     'vars',
     said,
@@ -98,20 +98,20 @@ export function joinedVars(layers: readonly VarsLayer[]): { readonly vars: Vars;
   return { vars: isVars(vars) ? vars : {}, said };
 }
 
-function joined(values: readonly Omit<SaidVar, 'key'>[], key: string, said: SaidVar[]): Var {
+function mergeValues(values: readonly Omit<ResolvedVar, 'key'>[], key: string, said: ResolvedVar[]): Var {
   const [nearest] = values;
   if (nearest === undefined || nearest.value === null) return null;
   if (!isVars(nearest.value)) {
     said.push({ key, ...nearest });
     return nearest.value;
   }
-  // A value that is no map hides everything behind it.
+  // A non-map value hides all later layers.
   const end = values.findIndex(({ value }) => !isVars(value));
   const maps = (end < 0 ? values : values.slice(0, end)).flatMap(({ from, value }) => (isVars(value) ? [{ from, value }] : []));
   const names = new Set(maps.toReversed().flatMap(({ value }) => Object.keys(value)));
   const parts = [...names].map((name): [string, Var] => {
     const given = maps.flatMap(({ from, value }) => (Object.hasOwn(value, name) ? [{ from, value: value[name] ?? null }] : []));
-    return [name, joined(given, `${key}.${name}`, said)];
+    return [name, mergeValues(given, `${key}.${name}`, said)];
   });
   return Object.fromEntries(parts.filter(([, part]) => part !== null));
 }

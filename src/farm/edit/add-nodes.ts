@@ -1,23 +1,23 @@
-import { complaintsOf, inWords, nearest } from '../../base/complaints.ts';
+import { toValidationIssues, describeZodIssue, didYouMean } from '../../base/validation-errors.ts';
 import { FarmError } from '../../base/errors.ts';
 import { parseFarm } from '../config/config.ts';
-import { ambiguousName } from '../config/doubts.ts';
-import { cardsIdentity, cardsOf, type Farm, identityText, type Node, nameShape, serverName } from '../config/farm.ts';
-import { identitiesOf, nameFault } from '../config/fit.ts';
-import { keysAt, nodeShape, tagShape } from '../config/schema.ts';
+import { ambiguousName } from '../config/warnings.ts';
+import { identityFromMacs, macsOf, type Farm, identityText, type Node, hostLabelPattern, serverName } from '../config/farm.ts';
+import { identitiesOf, nodeNameErrors } from '../config/consistency.ts';
+import { keysAt, nodeSchema, tagNamePattern } from '../config/schema.ts';
 import { type EditedConfig, editConfig } from './edit-config.ts';
 import { changeNodes, insertNodes, type NodeChange, type NodeEntry } from './nodes-text.ts';
 import type { Refusal } from './refusal.ts';
-import type { NewNode } from './taken.ts';
-import { isKept, Taken } from './taken.ts';
+import type { NewNode } from './node-allocator.ts';
+import { hasPrivateTree, NodeAllocator } from './node-allocator.ts';
 
 export interface AddedNodes extends EditedConfig {
   readonly added: readonly Node[];
-  /** Names that were given on purpose, under which a node that has left the farm wrote files: the same machine may be back. */
+  /** Explicitly given names that inherit a removed node's files; it may be the same machine. */
   readonly inheriting: readonly string[];
 }
 
-/** Adds all `machines` to farm.yaml or none, or only says what would be added. Throws `node.*`, `config.*`. */
+/** Adds all `machines` or none. Throws `node.*`, `config.*`. */
 export async function addNodes(directory: string, machines: readonly NewNode[], dryRun = false): Promise<AddedNodes> {
   let planned: readonly Planned[] = [];
   const edit = (text: string): string => {
@@ -45,23 +45,23 @@ export function insertPlanned(text: string, planned: readonly Planned[]): string
 export function addedNodes(directory: string, edited: EditedConfig, planned: readonly Planned[]): AddedNodes {
   const names = new Set(planned.map(({ entry }) => entry.name));
   const added = edited.farm.nodes.filter(({ name }) => names.has(name));
-  return { ...edited, added, inheriting: added.map(({ name }) => name).filter((name) => isKept(directory, name)) };
+  return { ...edited, added, inheriting: added.map(({ name }) => name).filter((name) => hasPrivateTree(directory, name)) };
 }
 
-/** Chooses what the new machines leave open, after all that they name is taken: a machine without an address must not get the one of the next line. */
+/** Reserves all explicit values before allocating, so that no machine gets a later entry's address. */
 export function planNodes(farm: Farm, machines: readonly NewNode[]): { readonly planned: readonly Planned[]; readonly refused: ReadonlyMap<NewNode, Refusal> } {
-  const taken = new Taken(farm);
+  const taken = new NodeAllocator(farm);
   const refused = new Map<NewNode, Refusal>();
   const refuse = (machine: NewNode, reasons: readonly FarmError[]): void => {
     refused.set(machine, { place: machine.place, machine: machine.name ?? identityText(machine), reasons });
   };
-  const fitting = machines.filter((machine) => {
-    const reasons = [...faultsOf(farm, machine), ...taken.complaints(machine)];
+  const accepted = machines.filter((machine) => {
+    const reasons = [...validateMachine(farm, machine), ...taken.conflicts(machine)];
     if (reasons.length > 0) refuse(machine, reasons);
     else taken.add(machine);
     return reasons.length === 0;
   });
-  const planned = fitting.flatMap((machine): readonly Planned[] => {
+  const planned = accepted.flatMap((machine): readonly Planned[] => {
     try {
       const entry = entryOf(machine, taken);
       taken.add(entry);
@@ -75,7 +75,7 @@ export function planNodes(farm: Farm, machines: readonly NewNode[]): { readonly 
   return { planned, refused };
 }
 
-function entryOf(machine: NewNode, taken: Taken): NodeEntry {
+function entryOf(machine: NewNode, taken: NodeAllocator): NodeEntry {
   const { clientId, uuid, relayPort, profile, tags } = machine;
   const id = machine.id ?? taken.nextFreeId();
   return {
@@ -84,44 +84,44 @@ function entryOf(machine: NewNode, taken: Taken): NodeEntry {
     address: machine.address ?? taken.nextFreeAddress(machine.network),
     profile,
     tags,
-    ...cardsIdentity(cardsOf(machine)),
+    ...identityFromMacs(macsOf(machine)),
     ...(clientId === undefined ? {} : { clientId }),
     ...(uuid === undefined ? {} : { uuid }),
     ...(relayPort === undefined ? {} : { relayPort }),
   };
 }
 
-/** Returns what is wrong with a machine by itself. The check of farm.yaml would find it too, but would name a line that is not in the file yet. */
-function faultsOf(farm: Farm, machine: NewNode): readonly FarmError[] {
+/** Validates one machine early; farm.yaml validation would cite a line that does not exist yet. */
+function validateMachine(farm: Farm, machine: NewNode): readonly FarmError[] {
   const { name, profile, network, tags = [], extra } = machine;
-  const faults: FarmError[] = [];
+  const errors: FarmError[] = [];
   if (identitiesOf(machine).length === 0)
-    faults.push(new FarmError('node.identity', 'nothing says which machine it is', 'give its MAC address, client id, GUID or relay port'));
-  if (name !== undefined && !nameShape.test(name))
-    faults.push(new FarmError('node.name', `"${name}" is not a host name`, 'use letters, digits and inner hyphens, at most 63'));
+    errors.push(new FarmError('node.identity', 'nothing says which machine it is', 'give its MAC address, client id, GUID or relay port'));
+  if (name !== undefined && !hostLabelPattern.test(name))
+    errors.push(new FarmError('node.name', `"${name}" is not a host name`, 'use letters, digits and inner hyphens, at most 63'));
   else if (name !== undefined) {
     const ambiguous = ambiguousName(name);
-    if (ambiguous !== undefined) faults.push(new FarmError('node.name', ambiguous));
-    for (const { message } of nameFault(name, serverName(farm))) faults.push(new FarmError('node.name', message));
+    if (ambiguous !== undefined) errors.push(new FarmError('node.name', ambiguous));
+    for (const { message } of nodeNameErrors(name, serverName(farm))) errors.push(new FarmError('node.name', message));
   }
   const profiles = farm.profiles.map((known) => known.name);
   if (profile !== undefined && !profiles.includes(profile))
-    faults.push(new FarmError('node.profile', `there is no profile ${profile}${nearest(profile, profiles)}`, `profiles of farm.yaml: ${profiles.join(', ')}`));
+    errors.push(new FarmError('node.profile', `there is no profile ${profile}${didYouMean(profile, profiles)}`, `profiles of farm.yaml: ${profiles.join(', ')}`));
   const networks = farm.networks.map((known) => known.name);
   if (network !== undefined && !networks.includes(network))
-    faults.push(new FarmError('node.network', `there is no network ${network}${nearest(network, networks)}`, `networks of farm.yaml: ${networks.join(', ')}`));
+    errors.push(new FarmError('node.network', `there is no network ${network}${didYouMean(network, networks)}`, `networks of farm.yaml: ${networks.join(', ')}`));
   for (const tag of tags)
-    if (!tagShape.test(tag))
-      faults.push(new FarmError('node.value', `"${tag}" is not a tag`, 'use letters, digits, dots, hyphens and underscores, at most 63'));
-  for (const message of extra === undefined ? [] : extraFaults(extra))
-    faults.push(new FarmError('node.value', message, 'docs/reference/farm.yaml.md describes every key'));
-  return faults;
+    if (!tagNamePattern.test(tag))
+      errors.push(new FarmError('node.value', `"${tag}" is not a tag`, 'use letters, digits, dots, hyphens and underscores, at most 63'));
+  for (const message of extra === undefined ? [] : extraKeyErrors(extra))
+    errors.push(new FarmError('node.value', message, 'docs/reference/farm.yaml.md describes every key'));
+  return errors;
 }
 
-/** Returns what the schema of farm.yaml says about further keys of a node. */
-function extraFaults(extra: NodeChange): readonly string[] {
-  const parsed = nodeShape.partial().safeParse(extra, { error: inWords });
+/** Validates a node's extra keys against the schema. */
+function extraKeyErrors(extra: NodeChange): readonly string[] {
+  const parsed = nodeSchema.partial().safeParse(extra, { error: describeZodIssue });
   if (parsed.success) return [];
   const issues = parsed.error.issues.map((issue) => ({ ...issue, path: ['nodes', 'n', ...issue.path] }));
-  return complaintsOf(issues, keysAt).map(({ path, message }) => `${path.slice(2).join('.')}: ${message}`);
+  return toValidationIssues(issues, keysAt).map(({ path, message }) => `${path.slice(2).join('.')}: ${message}`);
 }

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { InvalidConfigError, parseFarm } from '../config/config.ts';
 import { backupHolder, privateDirectory, uploadDirectory } from '../config/directory.ts';
-import { ambiguousName } from '../config/doubts.ts';
+import { ambiguousName } from '../config/warnings.ts';
 import type { Farm, Node } from '../config/farm.ts';
 import { expandNames, foldNames } from '../config/host-range.ts';
-import { isServed } from './ask-server.ts';
+import { isServed } from './control-client.ts';
 import { lockHolder } from './config-lock.ts';
 import { type EditedConfig, editConfig } from './edit-config.ts';
 import { changeNodes, type NodeChange, removeNodes, renameNodes } from './nodes-text.ts';
@@ -19,7 +19,7 @@ export interface WantedChange {
   readonly untag: readonly string[];
 }
 
-/** Gives nodes other values. `chosen` picks the nodes from the farm as it is once the file is locked. Throws `node.value` if the farm would be wrong after the change. */
+/** Updates the nodes that `chosen` selects under the lock. Throws `node.value` if the result is invalid. */
 export function setNodes(directory: string, chosen: (farm: Farm) => readonly Node[], change: WantedChange, dryRun: boolean): Promise<EditedConfig> {
   return edit(directory, dryRun, (text, farm) =>
     changeNodes(
@@ -37,7 +37,7 @@ export function setNodes(directory: string, chosen: (farm: Farm) => readonly Nod
   );
 }
 
-export async function takeOutNodes(
+export async function deleteNodes(
   directory: string,
   chosen: (farm: Farm) => readonly Node[],
   dryRun: boolean,
@@ -53,10 +53,7 @@ export async function takeOutNodes(
   return { ...edited, removed };
 }
 
-/**
- * Gives nodes the names of `to` (`rack1n[1-20]`), and moves the files that are kept under the old names. Throws `node.names` if there are not as many names as
- * nodes, `node.serving` if a running server has those files open, and `node.kept` if other files are in their way.
- */
+/** Renames nodes to `to` (`rack1n[1-20]`) and moves their data. Throws `node.names` on a count mismatch, `node.serving` if the data is in use, and `node.kept` if the target exists. */
 export async function nameNodes(
   directory: string,
   chosen: (farm: Farm) => readonly Node[],
@@ -78,22 +75,22 @@ export async function nameNodes(
     const ambiguous = wanted.map(ambiguousName).find((reason) => reason !== undefined);
     if (ambiguous !== undefined) throw new FarmError('node.name', ambiguous);
     names = new Map(nodes.map(({ name }, index) => [name, wanted[index] ?? name]));
-    refuseToMove(directory, names, served);
+    assertDataMovable(directory, names, served);
     return renameNodes(text, names);
   });
-  if (!dryRun) moveKept(directory, names);
+  if (!dryRun) moveNodeData(directory, names);
   return { ...edited, names };
 }
 
-/** Directories under a node's name: the files that the node wrote to its root, and its uploads. */
-function keptPaths(directory: string, name: string): readonly string[] {
+/** A node's private tree and upload directories. */
+function nodeDataPaths(directory: string, name: string): readonly string[] {
   return [privateDirectory(directory, name), join(uploadDirectory(directory), name)];
 }
 
 /** Throws if the files of `names` cannot move to their new names. `all` has every node that is renamed at the same time. */
-export function refuseToMove(directory: string, names: ReadonlyMap<string, string>, served: boolean, all = names): void {
-  const keeps = (name: string): boolean => keptPaths(directory, name).some(existsSync);
-  const held = [...names.keys()].filter(keeps);
+export function assertDataMovable(directory: string, names: ReadonlyMap<string, string>, served: boolean, all = names): void {
+  const hasData = (name: string): boolean => nodeDataPaths(directory, name).some(existsSync);
+  const held = [...names.keys()].filter(hasData);
   if (held.length > 0 && served) {
     throw new FarmError(
       'node.serving',
@@ -105,20 +102,20 @@ export function refuseToMove(directory: string, names: ReadonlyMap<string, strin
   if (held.length > 0 && reader !== undefined) {
     throw new FarmError('node.serving', `${reader} makes a backup of what ${foldNames(held)} has written`, 'rename when it has ended');
   }
-  const left = [...names.values()].filter((name) => !all.has(name) && keeps(name));
-  if (left.length > 0) throw keptError(left);
+  const left = [...names.values()].filter((name) => !all.has(name) && hasData(name));
+  if (left.length > 0) throw leftoverDataError(left);
 }
 
-/** The error for new names under which files are kept already: a renamed node would get those files, too. */
-function keptError(names: readonly string[]): FarmError {
+/** A renamed node must not inherit data left under its new name. */
+function leftoverDataError(names: readonly string[]): FarmError {
   return new FarmError('node.kept', `something is kept under the name ${foldNames(names)} already, of a node that is gone`, 'wipe it first: farm private wipe');
 }
 
-/** Moves the kept files in two steps, because two nodes may exchange their names. */
-export function moveKept(directory: string, names: ReadonlyMap<string, string>): void {
+/** Moves in two steps, because nodes may swap names. */
+export function moveNodeData(directory: string, names: ReadonlyMap<string, string>): void {
   const moves = [...names].flatMap(([from, to]) => {
-    const targets = keptPaths(directory, to);
-    return keptPaths(directory, from).flatMap((path, index) => (existsSync(path) ? [{ path, beside: `${path}.renamed`, target: targets[index] ?? path }] : []));
+    const targets = nodeDataPaths(directory, to);
+    return nodeDataPaths(directory, from).flatMap((path, index) => (existsSync(path) ? [{ path, beside: `${path}.renamed`, target: targets[index] ?? path }] : []));
   });
   for (const { path, beside } of moves) renameSync(path, beside);
   for (const { beside, target } of moves) renameSync(beside, target);
@@ -129,7 +126,7 @@ async function edit(directory: string, dryRun: boolean, change: (text: string, f
     return await editConfig(directory, (text) => change(text, parseFarm(text, directory)), dryRun);
   } catch (error) {
     if (!(error instanceof InvalidConfigError)) throw error;
-    // Lines and columns are left out: they are those of a text that is not on disk.
+    // Strip positions: they refer to text that was never written.
     throw new FarmError('node.value', error.withoutPositions, 'nothing was changed; docs/reference/farm.yaml.md describes every key', error);
   }
 }

@@ -1,24 +1,20 @@
-// The lock of farm.yaml: a symlink that names its holder, so that nobody waits for a process that has ended.
+// The farm.yaml lock: a symlink naming its holder, so that stale locks can be detected.
 import { lstatSync, readFileSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError, systemCode } from '../../base/errors.ts';
-import { processStart } from '../../base/process-start.ts';
+import { processStartTime } from '../../base/process-start.ts';
 
-/** Milliseconds for which a change waits for its turn: longer than any change of a large farm takes. */
-const patience = 10_000;
-/** Pause between two attempts to take the lock, in milliseconds. */
-const pause = 20;
+/** Longer than any edit of a large farm. */
+const lockTimeoutMs = 10_000;
+const retryIntervalMs = 20;
 /** Milliseconds after which an unreadable lock is taken over. Version 0.1.0 makes an empty file first, and then writes its process id into that. */
-const unreadablePatience = 500;
+const unreadableLockTimeoutMs = 500;
 
-/**
- * Runs `change` while this process has the lock `path`. The event loop goes on while another process has the lock. `change` is synchronous, so that a process never
- * finds a lock that it has itself. Throws `FarmError` `config.locked` if the other process keeps the lock for more than `patience` milliseconds.
- */
+/** Runs `change` under the lock `path`, waiting asynchronously. `change` is synchronous, so a process never meets its own lock. Throws `FarmError` `config.locked` after `lockTimeoutMs`. */
 export async function underLock<Result>(path: string, change: () => Result, work = 'changing farm.yaml'): Promise<Result> {
-  for (let waited = 0; ; waited += pause) {
-    const holder = takeLock(path, waited >= unreadablePatience);
+  for (let waited = 0; ; waited += retryIntervalMs) {
+    const holder = takeLock(path, waited >= unreadableLockTimeoutMs);
     if (holder === undefined) {
       try {
         return change();
@@ -26,26 +22,26 @@ export async function underLock<Result>(path: string, change: () => Result, work
         rmSync(path, { force: true });
       }
     }
-    if (waited >= patience) {
+    if (waited >= lockTimeoutMs) {
       throw new FarmError('config.locked', `${holder} is ${work}`, `try again when it has ended; if it has ended, remove its lock: ${path}`);
     }
-    await delay(pause);
+    await delay(retryIntervalMs);
   }
 }
 
-/** Takes the lock if it is free or its holder has ended, and returns undefined. Returns the holder in words otherwise. */
-export function takeLock(path: string, isUnreadableLeft = false): string | undefined {
+/** Takes a free or stale lock and returns undefined; otherwise describes the holder. */
+export function takeLock(path: string, isUnreadableStale = false): string | undefined {
   try {
-    // One call makes the lock and names its holder: neither a crash nor a full disk leaves a lock without a name.
-    symlinkSync([hostname(), process.pid, processStart(process.pid), bootId()].join(' '), path);
+    // Atomic: neither a crash nor a full disk can leave an anonymous lock.
+    symlinkSync([hostname(), process.pid, processStartTime(process.pid), bootId()].join(' '), path);
     return undefined;
   } catch (error) {
     if (systemCode(error) !== 'EEXIST') throw error;
   }
   const text = lockText(path);
-  const holder = text === undefined ? someCommand : runningHolder(path, text, isUnreadableLeft);
+  const holder = text === undefined ? someCommand : runningHolder(path, text, isUnreadableStale);
   if (holder !== undefined) return holder;
-  // Two processes may find the same lock left behind. Removing a lock has a lock of its own: else the slower one would remove what the faster one has taken since.
+  // Removing a stale lock needs its own lock, or a slower process could remove the lock a faster one just took.
   const removal = `${path}.lock`;
   const remover = takeLock(removal);
   if (remover !== undefined) return remover;
@@ -54,16 +50,16 @@ export function takeLock(path: string, isUnreadableLeft = false): string | undef
   } finally {
     rmSync(removal, { force: true });
   }
-  return takeLock(path, isUnreadableLeft);
+  return takeLock(path, isUnreadableStale);
 }
 
-/** Returns the process that has the lock, in words; undefined if the lock is free, or this process has it. */
+/** Describes the holder; undefined if the lock is free or ours. */
 export function lockHolder(path: string): string | undefined {
   const text = lockText(path);
   return text === undefined ? undefined : runningHolder(path, text, true);
 }
 
-/** Returns what the lock says, or undefined if its holder has just given it back. */
+/** Returns the lock's content; undefined if just released. */
 function lockText(path: string): string | undefined {
   try {
     return lstatSync(path).isSymbolicLink() ? readlinkSync(path) : readFileSync(path, 'utf8');
@@ -75,15 +71,15 @@ function lockText(path: string): string | undefined {
 
 const someCommand = 'another farm command';
 
-/** Returns the holder that a lock's `text` names, in words, or undefined if the holder has ended. */
-function runningHolder(path: string, text: string, isUnreadableLeft: boolean): string | undefined {
+/** Describes the holder named in `text`; undefined if it has exited. */
+function runningHolder(path: string, text: string, isUnreadableStale: boolean): string | undefined {
   // Version 0.1.0 writes its process id alone, into a file.
   const [, host = hostname(), number, start, boot] = /^(?:(\S*) )?(\d+)(?: (\d+) (\S+))?$/.exec(text) ?? [];
-  if (number === undefined) return isUnreadableLeft ? undefined : someCommand;
+  if (number === undefined) return isUnreadableStale ? undefined : someCommand;
   if (host !== hostname()) return `a farm command on ${host} (pid ${number})`;
   const pid = Number(number);
   if (pid === process.pid || (boot !== undefined && boot !== bootId())) return undefined;
-  const now = processStart(pid);
+  const now = processStartTime(pid);
   const isHolder = now === undefined ? isHidden(pid) : start === undefined ? startedBefore(path, now) : now === start;
   return isHolder ? `${someCommand} (pid ${pid})` : undefined;
 }
@@ -98,10 +94,10 @@ function isHidden(pid: number): boolean {
   }
 }
 
-/** Returns true if a process that started at `start` was there when the file was written. A later process cannot have written the file, and got the writer's id. */
+/** Detects pid reuse: a process started after the file was written cannot be its writer. */
 function startedBefore(path: string, start: string): boolean {
   const [millisecondsPerTick, tolerance] = [10, 1000];
-  const age = process.uptime() * 1000 + (Number(processStart(process.pid)) - Number(start)) * millisecondsPerTick;
+  const age = process.uptime() * 1000 + (Number(processStartTime(process.pid)) - Number(start)) * millisecondsPerTick;
   const written = lstatSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
   return age + tolerance >= Date.now() - written;
 }

@@ -1,4 +1,4 @@
-// Makes a farm, for `farm init`: suggests network values from this machine's cards, and writes the commented farm.yaml.
+// Implements `farm init`: derives network defaults from the local NICs and writes a commented farm.yaml.
 import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { broadcastAddress, type Cidr, type Ipv4, inNetwork, ipv4FromNumber, ipv4Number, networkAddress, parseCidr, prefixMask } from '../../base/addresses.ts';
@@ -10,7 +10,7 @@ import type { Farm } from '../config/farm.ts';
 import { replaceFile } from './edit-config.ts';
 import { makeKey } from './key-file.ts';
 import { newLoginKey } from './login-key.ts';
-import { wordText } from './nodes-text.ts';
+import { yamlScalarText } from './nodes-text.ts';
 
 export interface InitOptions {
   readonly name?: string | undefined;
@@ -30,17 +30,17 @@ export interface LocalInterface {
 
 export interface InitResult {
   readonly farm: Farm;
-  /** Sentences for the user, which say what was chosen without being asked for, and why. */
+  /** Messages explaining each default chosen. */
   readonly proposals: readonly string[];
 }
 
-/** The server's address if the card has none: the first of these that no other card's network has. Few people use these networks of RFC 1918. */
+/** Rarely used RFC 1918 networks for a NIC without an address. The first without a conflict is used. */
 const fallbackAddresses = ['10.11.0.1', '172.22.11.1', '192.168.211.1'].map((address): Cidr => ({ address: address as Ipv4, prefix: 24 }));
 
-/** A card gives itself an address of this network when no DHCP server answers, and may have another one after the next boot. RFC 3927 */
+/** Self-assigned addresses (RFC 3927), which may change on reboot. */
 const linkLocal: Cidr = { address: '169.254.0.0' as Ipv4, prefix: 16 };
 
-/** Returns the addresses of a card that somebody has given to it. */
+/** Returns a NIC's addresses, excluding link-local ones. */
 export function assignedAddresses({ addresses }: LocalInterface): readonly Cidr[] {
   return addresses.filter(({ address }) => !inNetwork(linkLocal, address));
 }
@@ -48,7 +48,7 @@ export function assignedAddresses({ addresses }: LocalInterface): readonly Cidr[
 export const defaultImage = 'debian-13';
 
 /** Throws `farm.exists` if there is a farm in the directory. */
-export function refuseFarm(directory: string): void {
+export function assertNoFarm(directory: string): void {
   const path = resolve(directory);
   if (existsSync(join(path, configFile))) {
     throw new FarmError('farm.exists', `${path} is a farm already`, `edit ${join(path, configFile)}, or name another directory`);
@@ -57,7 +57,7 @@ export function refuseFarm(directory: string): void {
 
 /** Makes the farm in `directory`. Never overwrites: throws `farm.exists`. */
 export function initFarm(directory: string, options: InitOptions, local: readonly LocalInterface[]): InitResult {
-  refuseFarm(directory);
+  assertNoFarm(directory);
   const path = resolve(directory);
   const proposals: string[] = [];
   const chosen = chooseInterface(options, local, proposals);
@@ -79,8 +79,8 @@ export function initFarm(directory: string, options: InitOptions, local: readonl
 function chooseInterface(options: InitOptions, local: readonly LocalInterface[], proposals: string[]): LocalInterface {
   if (options.interface !== undefined)
     return local.find(({ name }) => name === options.interface) ?? { name: options.interface, addresses: [], hasDefaultRoute: false };
-  // The nodes' switch is most likely on a card that does not lead to the Internet.
-  const spare = local.find((card) => !card.hasDefaultRoute && assignedAddresses(card).length > 0) ?? local.find(({ hasDefaultRoute }) => !hasDefaultRoute);
+  // The nodes are most likely on a NIC without the default route.
+  const spare = local.find((nic) => !nic.hasDefaultRoute && assignedAddresses(nic).length > 0) ?? local.find(({ hasDefaultRoute }) => !hasDefaultRoute);
   const chosen = spare ?? local[0];
   if (chosen === undefined) {
     proposals.push('interface eth0: this machine has no network card besides loopback');
@@ -94,8 +94,8 @@ function whyChosen(chosen: LocalInterface, local: readonly LocalInterface[]): st
   if (chosen.hasDefaultRoute) {
     return `${local.length === 1 ? 'the only one here' : 'all here have a default route'}; it also leads to your other network, so mind its DHCP server`;
   }
-  const others = local.filter((card) => card !== chosen && !card.hasDefaultRoute).map(({ name }) => name);
-  return `a card without the default route${others.length === 0 ? '' : `; there are others, for --interface: ${others.join(', ')}`}`;
+  const others = local.filter((nic) => nic !== chosen && !nic.hasDefaultRoute).map(({ name }) => name);
+  return `a NIC without the default route${others.length === 0 ? '' : `; there are others, for --interface: ${others.join(', ')}`}`;
 }
 
 function chooseAddress(options: InitOptions, chosen: LocalInterface, local: readonly LocalInterface[], proposals: string[]): Cidr {
@@ -147,8 +147,8 @@ function configText(values: { name: string; domain: string; interface: string; a
   return `# A farm of diskless machines. Edit by hand as you like: commands that change this file keep your comments.
 # Every key is described in docs/reference/farm.yaml.md.
 
-name: ${wordText(values.name)}
-domain: ${wordText(values.domain)}
+name: ${yamlScalarText(values.name)}
+domain: ${yamlScalarText(values.domain)}
 
 # These keys log in as root on every node. The first is that of farm ssh and farm cp; add your own.
 ssh_keys:
@@ -157,7 +157,7 @@ ssh_keys:
 networks:
   main:
     # The server's card in the farm's network, and its address there.
-    interface: ${wordText(values.interface)}
+    interface: ${yamlScalarText(values.interface)}
     address: ${values.address.address}/${values.address.prefix}
     # Node addresses are taken from here.
     range: ${values.range}
@@ -170,7 +170,7 @@ networks:
 profiles:
   default:
     # Built by: farm image build ${values.image}
-    image: ${wordText(values.image)}
+    image: ${yamlScalarText(values.image)}
     # One tree for all nodes, so that people find their files on each.
     shared: [/home]
     # Programs that compute spread over the nodes by themselves, and leave a PC at which somebody sits down.

@@ -2,22 +2,22 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
+import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
 import { stateDirectory } from '../config/directory.ts';
-import { asServer } from './ask-server.ts';
+import { runAsServerHint } from './control-client.ts';
 import { replaceFile } from './edit-config.ts';
 
 /** The text of the file: 32 bytes in hex. */
-const shape = /^[0-9a-f]{64}$/;
+const keyPattern = /^[0-9a-f]{64}$/;
 
 function keyFile(directory: string): string {
   return join(stateDirectory(directory), 'key');
 }
 
-/** Makes the secret, for `farm init`. An earlier secret stays, unless a crash or a full disk has left half of it. */
+/** Creates the secret unless a complete one exists. */
 export function makeKey(directory: string): void {
   const path = keyFile(directory);
-  if (!existsSync(path) || !shape.test(readFileSync(path, 'utf8').trim())) replaceKey(directory);
+  if (!existsSync(path) || !keyPattern.test(readFileSync(path, 'utf8').trim())) replaceKey(directory);
 }
 
 /** Writes a new secret, which changes every key that is derived from it. */
@@ -32,9 +32,9 @@ export function readKey(directory: string): Buffer {
   try {
     text = readFileSync(path, 'utf8').trim();
   } catch (error) {
-    const hint = systemCode(error) === 'EACCES' ? asServer : 'farm init makes it; restore it from a backup';
-    throw new FarmError('key.missing', `the farm's key ${path} cannot be read: ${sentence(error)}`, hint, error);
+    const hint = systemCode(error) === 'EACCES' ? runAsServerHint : 'farm init makes it; restore it from a backup';
+    throw new FarmError('key.missing', `the farm's key ${path} cannot be read: ${errorMessage(error)}`, hint, error);
   }
-  if (!shape.test(text)) throw new FarmError('key.invalid', `${path} holds no key`, 'it must be 64 hex digits; restore it from a backup');
+  if (!keyPattern.test(text)) throw new FarmError('key.invalid', `${path} holds no key`, 'it must be 64 hex digits; restore it from a backup');
   return Buffer.from(text, 'hex');
 }

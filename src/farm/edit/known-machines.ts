@@ -1,10 +1,10 @@
-// Finds the machines of a list that are nodes already, and the values that the list changes.
+// Matches imported machines to existing nodes and computes the differences.
 import { isDeepStrictEqual } from 'node:util';
-import { cardsIdentity, cardsOf, type Node } from '../config/farm.ts';
-import { identitiesOf } from '../config/fit.ts';
+import { identityFromMacs, macsOf, type Node } from '../config/farm.ts';
+import { identitiesOf } from '../config/consistency.ts';
 import { clientIdText } from '../config/identifiers.ts';
 import { type NodeChange, relayPortValue } from './nodes-text.ts';
-import type { NewNode } from './taken.ts';
+import type { NewNode } from './node-allocator.ts';
 
 /** A value that a list changes, by its key in farm.yaml or `name`. */
 export interface Difference {
@@ -13,18 +13,15 @@ export interface Difference {
   readonly after: unknown;
 }
 
-/**
- * Returns the node of each machine that is one: it has an identity of the node, or its name and address with a new card. A name alone is not enough,
- * because the list of another room may have its own pc1. No node is given to two machines.
- */
+/** Matches one-to-one by identifier, or by name and address (a replaced NIC). A name alone is not enough: another room may have its own pc1. */
 export function knownMachines(nodes: readonly Node[], machines: readonly NewNode[]): ReadonlyMap<NewNode, Node> {
   const identities = new Map(nodes.flatMap((node) => identitiesOf(node).map(({ word }) => [word, node] as const)));
   const names = new Map(nodes.map((node) => [node.name.toLowerCase(), node]));
   const candidates = machines.map((machine) => {
     const named = names.get(machine.name?.toLowerCase() ?? '');
     const [identified] = identitiesOf(machine).flatMap(({ word }) => identities.get(word) ?? []);
-    const seated = named?.address === machine.address ? named : undefined;
-    return { machine, bestFirst: [seated === identified ? seated : undefined, seated, named === identified ? named : undefined, identified] };
+    const byNameAndAddress = named?.address === machine.address ? named : undefined;
+    return { machine, bestFirst: [byNameAndAddress === identified ? byNameAndAddress : undefined, byNameAndAddress, named === identified ? named : undefined, identified] };
   });
   const known = new Map<NewNode, Node>();
   const free = new Set(nodes);
@@ -46,12 +43,12 @@ export function updatedNode(node: Node, written: NodeChange, listed: NewNode): {
     ...(uuid === undefined ? {} : { uuid }),
     ...(relayPort === undefined ? {} : { relayPort }),
   };
-  // Most formats have one card for a machine, and say nothing about its others.
-  const cards = cardsOf(listed).every((card) => cardsOf(node).includes(card)) ? cardsOf(node) : cardsOf(listed);
+  // Most formats list only one NIC per machine.
+  const macs = macsOf(listed).every((nic) => macsOf(node).includes(nic)) ? macsOf(node) : macsOf(listed);
   const machine = {
     ...present,
     ...values,
-    ...cardsIdentity(cards),
+    ...identityFromMacs(macs),
     name: listed.name ?? name,
     id: listed.id ?? id,
     address: listed.address ?? address,
@@ -64,14 +61,14 @@ export function updatedNode(node: Node, written: NodeChange, listed: NewNode): {
   return { machine, differences };
 }
 
-/** Returns a machine's values by their keys in farm.yaml, in one spelling. */
+/** Returns a machine's normalized values by farm.yaml key. */
 function valuesOf(machine: NewNode): NodeChange {
   const { name, id, address, profile, tags, uuid, clientId, relayPort } = machine;
-  const cards = cardsOf(machine);
+  const macs = macsOf(machine);
   return {
     name,
     id,
-    mac: cards.length > 1 ? cards : cards[0],
+    mac: macs.length > 1 ? macs : macs[0],
     client_id: clientId === undefined ? undefined : clientIdText(clientId),
     uuid,
     relay_port: relayPort === undefined ? undefined : relayPortValue(relayPort),

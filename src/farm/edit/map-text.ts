@@ -1,14 +1,14 @@
 // Adds, changes and removes entries of a map in the text of farm.yaml, such as `nodes:`, and leaves everything else as it is.
 import { type Document, isMap, isNode, isScalar, parseDocument } from 'yaml';
 
-/** Returns `text` with `lines`, each a whole entry, behind the last entry of the map `key`. A missing map is added at the end. */
+/** Appends one-line entries to the map `key`, creating it if missing. */
 export function insertEntries(text: string, key: string, lines: readonly string[]): string {
   const newline = newlineOf(text);
   const block = (indent: string): string => linesBelow(text, indent, lines);
   const map = parseDocument(text, { uniqueKeys: false }).get(key, true);
   if (isMap(map) && map.range && map.items.length > 0) {
     const last = map.items.at(-1)?.value;
-    const end = text.slice(0, isNode(last) && last.range ? last.range[1] : map.range[1]).trimEnd().length; // a map in lines of its own ends with a line break
+    const end = text.slice(0, isNode(last) && last.range ? last.range[1] : map.range[1]).trimEnd().length; // a block map ends with a newline
     if (map.flow) return `${text.slice(0, end)}, ${lines.join(', ')}${text.slice(end)}`;
     const indent = map.range[0] - 1 - text.lastIndexOf('\n', map.range[0] - 1);
     const at = lineEnd(text, end);
@@ -24,7 +24,7 @@ export function insertEntries(text: string, key: string, lines: readonly string[
   return `${text.replace(/\r?\n?$/, newline)}${newline}${key}:${block('  ')}${newline}`;
 }
 
-/** Returns `lines`, each behind a line break of the kind that `text` has. */
+/** Prefixes each line with the newline style of `text`. */
 export function linesBelow(text: string, indent: string, lines: readonly string[]): string {
   const newline = newlineOf(text);
   return lines.map((line) => `${newline}${indent}${line}`).join('');
@@ -34,21 +34,21 @@ function newlineOf(text: string): string {
   return text.includes('\r\n') ? '\r\n' : '\n';
 }
 
-/** The part of the text that an entry's lines take: from the indentation of the first line to the end of the last, without its line break. */
-export interface Place {
+/** An entry's text range, including indentation but not the final newline. */
+export interface EntrySpan {
   readonly start: number;
   readonly end: number;
 }
 
-/** Returns the places of the entries of the map `name`; undefined if they stand in braces, and so have no lines of their own. */
-export function entryPlaces(text: string, name: string): ReadonlyMap<string, Place> | undefined {
+/** Returns the entry spans of the map `name`; undefined for a flow map. */
+export function entrySpans(text: string, name: string): ReadonlyMap<string, EntrySpan> | undefined {
   const map = parseDocument(text, { uniqueKeys: false }).get(name, true);
   if (!isMap(map)) return new Map();
   if (map.flow === true && map.items.length > 0) return undefined;
   return new Map(
-    map.items.map(({ key, value }): [string, Place] => {
+    map.items.map(({ key, value }): [string, EntrySpan] => {
       const first = isNode(key) && key.range ? key.range[0] : 0;
-      // A map in lines of its own ends behind its line break, and may have comments of the next entry behind that.
+      // A block map's range includes its newline; the next entry's comments may follow.
       const last = isNode(value) && value.range ? text.slice(0, value.range[1]).trimEnd().length : first;
       return [String(isScalar(key) ? key.value : key), { start: text.lastIndexOf('\n', first) + 1, end: lineEnd(text, last) }];
     }),
@@ -58,7 +58,7 @@ export function entryPlaces(text: string, name: string): ReadonlyMap<string, Pla
 /** Replaces the lines of each entry by the result of `edit`, or removes them if that is undefined. */
 export function editEntries(
   text: string,
-  entries: readonly (Place & { readonly name: string })[],
+  entries: readonly (EntrySpan & { readonly name: string })[],
   edit: (block: string, name: string) => string | undefined,
 ): string {
   let done = '';
@@ -74,7 +74,7 @@ export function editEntries(
   return done + text.slice(at);
 }
 
-/** Returns the key of a document with one key. A node that is called 7 has a number there if the name stands without quotes. */
+/** Returns a document's only key. An unquoted name such as 7 is a number. */
 export function keyOf({ contents }: Document): unknown {
   const key = isMap(contents) ? contents.items[0]?.key : undefined;
   return isScalar(key) ? key.value : undefined;
@@ -87,19 +87,19 @@ function lineEnd(text: string, from: number): number {
 }
 
 /** Returns the lines of one entry after `change`, with their comments and their indentation. */
-export function rewritten(block: string, change: (document: Document) => void): string {
+export function rewriteEntry(block: string, change: (document: Document) => void): string {
   const indent = /^ */.exec(block)?.[0] ?? '';
   const document = parseDocument(block);
   change(document);
   const newline = block.includes('\r\n') ? '\r\n' : '\n';
   return document
-    .toString({ lineWidth: 0, flowCollectionPadding: true, verifyAliasOrder: false }) // an alias's anchor may stand at another entry
+    .toString({ lineWidth: 0, flowCollectionPadding: true, verifyAliasOrder: false }) // the anchor may be in another entry
     .trimEnd()
     .split('\n')
     .map((line) => (line === '' ? line : indent + line))
     .join(newline)
     .replace(/\\udc([89a-f][0-9a-f])/g, (escaped, byte: string) =>
-      // The YAML library writes a byte that is no UTF-8 as an escape if it stands in double quotes: see keptText.
+      // The YAML library escapes non-UTF-8 bytes in double-quoted strings; restore them.
       /\p{Surrogate}/u.test(block) ? String.fromCharCode(0xdc00 + Number.parseInt(byte, 16)) : escaped,
     );
 }

@@ -1,15 +1,15 @@
-// Brings a list of machines into farm.yaml, for `farm node import`: adds the new ones, and changes those that are nodes.
+// Merges a machine list into farm.yaml for `farm node import`, adding and updating nodes.
 import { FarmError } from '../../base/errors.ts';
 import { parseFarm } from '../config/config.ts';
 import type { Farm } from '../config/farm.ts';
 import { type AddedNodes, addedNodes, insertPlanned, type Planned, planNodes } from './add-nodes.ts';
-import { isServed } from './ask-server.ts';
-import { moveKept, refuseToMove } from './change-nodes.ts';
+import { isServed } from './control-client.ts';
+import { moveNodeData, assertDataMovable } from './change-nodes.ts';
 import { editConfig } from './edit-config.ts';
 import { type Difference, knownMachines, updatedNode } from './known-machines.ts';
 import { changeNodes, nodesAsWritten, renameNodes } from './nodes-text.ts';
 import type { Refusal } from './refusal.ts';
-import type { NewNode } from './taken.ts';
+import type { NewNode } from './node-allocator.ts';
 
 /** A node that the list has too, by its name before the import. */
 export interface KnownNode {
@@ -23,7 +23,7 @@ interface Merge {
   readonly refused: readonly Refusal[];
 }
 
-/** Changes farm.yaml, or only says how. `onRefused` gets the machines that do not fit, and throws to change nothing. Throws `config.*`. */
+/** `onRefused` receives the rejected machines and may throw to abort. Throws `config.*`. */
 export async function mergeNodes(
   directory: string,
   machines: readonly NewNode[],
@@ -38,14 +38,11 @@ export async function mergeNodes(
     return insertPlanned(changedText(text, merge.known), merge.planned);
   };
   const edited = await editConfig(directory, edit, dryRun);
-  if (!dryRun) moveKept(directory, newNames(merge.known));
+  if (!dryRun) moveNodeData(directory, newNames(merge.known));
   return { ...addedNodes(directory, edited, merge.planned), known: merge.known, refused: merge.refused };
 }
 
-/**
- * Plans as if the known machines left the farm and came back with their new values, so that two can exchange addresses. One whose change is refused keeps
- * its old values, which another may have counted on: the plan is made again without it.
- */
+/** Plans known machines as removed and re-added, so that they can swap addresses. A rejected one keeps its old values, which requires replanning. */
 function planMerge(farm: Farm, text: string, machines: readonly NewNode[], served: boolean): Merge {
   const written = nodesAsWritten(text);
   const left = new Set(machines);
@@ -53,15 +50,15 @@ function planMerge(farm: Farm, text: string, machines: readonly NewNode[], serve
   for (;;) {
     const nodes = knownMachines(farm.nodes, [...left]);
     const known = [...nodes].map(([listed, node]) => ({ listed, name: node.name, ...updatedNode(node, Object(written[node.name]), listed) }));
-    // A node that keeps its values goes first, so that the complaint is about the machine that wants them.
-    const returning = new Set([...known].sort((a, b) => Number(claimsAnew(a)) - Number(claimsAnew(b))).map(({ machine }) => machine));
+    // Unchanged nodes go first, so that a conflict is blamed on the changed one.
+    const returning = new Set([...known].sort((a, b) => Number(changesUniqueKey(a)) - Number(changesUniqueKey(b))).map(({ machine }) => machine));
     const away = new Set(nodes.values());
     const others = { ...farm, nodes: farm.nodes.filter((node) => !away.has(node)) };
     const plan = planNodes(others, [...returning, ...[...left].filter((machine) => !nodes.has(machine))]);
     const names = newNames(known);
     const count = left.size;
     for (const { listed, name, machine } of known) {
-      const reasons = plan.refused.get(machine)?.reasons ?? renameFaults(farm.directory, name, names, served);
+      const reasons = plan.refused.get(machine)?.reasons ?? renameErrors(farm.directory, name, names, served);
       if (reasons.length === 0) continue;
       refused.push({ place: listed.place, machine: machine.name, reasons });
       left.delete(listed);
@@ -71,15 +68,15 @@ function planMerge(farm: Farm, text: string, machines: readonly NewNode[], serve
   }
 }
 
-function claimsAnew({ differences }: KnownNode): boolean {
+function changesUniqueKey({ differences }: KnownNode): boolean {
   return differences.some(({ key }) => ['name', 'id', 'ip', 'mac'].includes(key));
 }
 
-function renameFaults(directory: string, name: string, names: ReadonlyMap<string, string>, served: boolean): readonly FarmError[] {
+function renameErrors(directory: string, name: string, names: ReadonlyMap<string, string>, served: boolean): readonly FarmError[] {
   const wanted = names.get(name);
   if (wanted === undefined) return [];
   try {
-    refuseToMove(directory, new Map([[name, wanted]]), served, names);
+    assertDataMovable(directory, new Map([[name, wanted]]), served, names);
     return [];
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;

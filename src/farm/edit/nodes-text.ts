@@ -1,13 +1,13 @@
-// Adds, changes, renames and removes nodes in the text of farm.yaml, and leaves everything else as it is, to the letter.
+// Edits nodes in the text of farm.yaml, preserving everything else exactly.
 import { type Document, isMap, isScalar, parse, parseDocument, Scalar, visit } from 'yaml';
 import type { Ipv4, Mac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { AliasError, keepSpelling, plainValue } from '../../base/yaml-value.ts';
-import { cardsOf, type NodeIdentity, type RelayPort } from '../config/farm.ts';
+import { macsOf, type NodeIdentity, type RelayPort } from '../config/farm.ts';
 import { bytesText, clientIdText } from '../config/identifiers.ts';
 import { readNodeLines } from '../config/node-lines.ts';
 import { keepVarsSpelling } from '../config/vars.ts';
-import { editEntries, entryPlaces, insertEntries, keyOf, linesBelow, type Place, rewritten } from './map-text.ts';
+import { editEntries, entrySpans, insertEntries, keyOf, linesBelow, type EntrySpan, rewriteEntry } from './map-text.ts';
 
 /** A new node, with all values that farm.yaml is to have for it. */
 export interface NodeEntry extends NodeIdentity {
@@ -18,7 +18,7 @@ export interface NodeEntry extends NodeIdentity {
   readonly tags?: readonly string[] | undefined;
 }
 
-/** Returns `text`, a farm.yaml without errors, with `entries` in lines of their own behind the last node. */
+/** Appends `entries`, one per line, to the nodes of a valid farm.yaml. */
 export function insertNodes(text: string, entries: readonly NodeEntry[]): string {
   if (entries.length === 0) return text;
   const lines = entries.map(entryText);
@@ -27,20 +27,20 @@ export function insertNodes(text: string, entries: readonly NodeEntry[]): string
   return `${text.slice(0, quick.end)}${linesBelow(text, quick.indent, lines)}${text.slice(quick.end)}`;
 }
 
-function entryText({ name, id, clientId, uuid, relayPort, address, profile, tags = [], ...cards }: NodeEntry): string {
+function entryText({ name, id, clientId, uuid, relayPort, address, profile, tags = [], ...nics }: NodeEntry): string {
   // Quotes are needed: YAML 1.1 readers take bare digits with colons for a number in base 60, and a GUID of digits and one e for a float.
   const port = Object.entries(relayPort ?? {}).map(([key, value]) => `${key}: ${Buffer.isBuffer(value) ? JSON.stringify(bytesText(value)) : value}`);
   const fields = [
     `id: ${id}`,
-    ...(cards.mac === undefined ? [] : [`mac: ${macsText(cardsOf(cards))}`]),
+    ...(nics.mac === undefined ? [] : [`mac: ${macsText(macsOf(nics))}`]),
     ...(clientId === undefined ? [] : [`client_id: ${JSON.stringify(clientIdText(clientId))}`]),
     ...(uuid === undefined ? [] : [`uuid: "${uuid}"`]),
     ...(port.length === 0 ? [] : [`relay_port: { ${port.join(', ')} }`]),
     `ip: ${address}`,
     ...(profile === undefined ? [] : [`profile: ${JSON.stringify(profile)}`]),
-    ...(tags.length === 0 ? [] : [`tags: [${tags.map(wordText).join(', ')}]`]),
+    ...(tags.length === 0 ? [] : [`tags: [${tags.map(yamlScalarText).join(', ')}]`]),
   ];
-  return `${wordText(name)}: { ${fields.join(', ')} }`;
+  return `${yamlScalarText(name)}: { ${fields.join(', ')} }`;
 }
 
 /** Returns a port as the value of `relay_port`. */
@@ -54,7 +54,7 @@ function macsText(macs: readonly Mac[]): string {
 }
 
 /** Writes a name or a tag, in quotes if YAML would take the bare word for a number, a date, true, false or null. */
-export function wordText(word: string): string {
+export function yamlScalarText(word: string): string {
   return isPlainText(word) ? word : JSON.stringify(word);
 }
 
@@ -66,11 +66,11 @@ function isPlainText(word: string): boolean {
 /** New values of a node by their keys in farm.yaml, or by paths such as `vars.room`; `undefined` removes the key. */
 export type NodeChange = Readonly<Record<string, unknown>>;
 
-/** Returns `text`, a farm.yaml without errors, with other values for the nodes of `changes`. Comments stay, also in the nodes' own lines. */
+/** Applies `changes` to a valid farm.yaml, preserving all comments. */
 export function changeNodes(text: string, changes: ReadonlyMap<string, NodeChange>): string {
   return edited(text, [...changes.keys()], (block, name) => {
     const change = changes.get(name) ?? {};
-    return rewritten(block, (document) => {
+    return rewriteEntry(block, (document) => {
       const own = keyOf(document) ?? name;
       for (const [key, value] of Object.entries(change)) {
         const path = [own, ...key.split('.')];
@@ -105,12 +105,12 @@ function nodeOf(document: Document, key: string, present: unknown, value: unknow
   quoteIfNeeded(scalar, quotedKeys.has(key));
   if (!isScalar(present)) return scalar;
   if (present.type === 'PLAIN' && scalar.type !== undefined) present.type = scalar.type;
-  return value; // the value keeps the quotes and the comment that stand there
+  return value; // preserves existing quotes and comment
 }
 
 function quoteIfNeeded(scalar: Scalar, always: boolean): void {
   if (always) scalar.type = 'QUOTE_DOUBLE';
-  // The YAML library itself quotes texts with blanks and signs.
+  // The YAML library already quotes spaces and special characters.
   if (typeof scalar.value === 'string' && /^[\w.:+-]+$/.test(scalar.value) && !isPlainText(scalar.value)) scalar.type = 'QUOTE_DOUBLE';
 }
 
@@ -118,9 +118,9 @@ function quoteIfNeeded(scalar: Scalar, always: boolean): void {
 export function renameNodes(text: string, names: ReadonlyMap<string, string>): string {
   return edited(text, [...names.keys()], (block, name) => {
     const wanted = names.get(name) ?? name;
-    // The key is found by its place: the node 16 may stand there as 0x10.
+    // Match by position: node 16 may be spelled 0x10.
     return block.replace(/^(\s*)(?:(["'])[^"']*\2|[^\s:"']+)(?=\s*:)/, (_all, before: string, quote: string | undefined) =>
-      quote === undefined ? `${before}${wordText(wanted)}` : `${before}${quote}${wanted}${quote}`,
+      quote === undefined ? `${before}${yamlScalarText(wanted)}` : `${before}${quote}${wanted}${quote}`,
     );
   });
 }
@@ -142,14 +142,14 @@ function edited(text: string, names: readonly string[], edit: (block: string, na
   return editEntries(text, found, edit);
 }
 
-function placesOf(text: string): ReadonlyMap<string, Place> {
+function placesOf(text: string): ReadonlyMap<string, EntrySpan> {
   const quick = readNodeLines(text);
   if (quick !== undefined) return quick.places;
-  const places = entryPlaces(text, 'nodes');
+  const places = entrySpans(text, 'nodes');
   if (places === undefined) {
     throw new FarmError(
       'nodes.flow',
-      'the nodes of farm.yaml stand in braces, all in one value',
+      'the nodes of farm.yaml are written in braces, all in one value',
       'write them in lines of their own: nodes:, and below it n1: { ... }',
     );
   }
@@ -162,13 +162,13 @@ const textKeys: ReadonlySet<string> = new Set(['image', 'profile', 'tags', 'kern
 /** Keys whose values have texts and numbers in them, such as a password and a port. */
 const wordKeys: ReadonlySet<string> = new Set(['options', 'power', 'vars']);
 
-/** Reads a value that a person wrote behind `key=` on a command line. The value is YAML: `[a, b]` is a list, and 7 a number where text is not expected. Throws `usage`. */
+/** Parses a command-line `key=` value as YAML: `[a, b]` is a list, and 7 a number unless text is expected. Throws `usage`. */
 export function valueFromText(key: string, text: string): unknown {
   if (key === 'mac' && /[,[]/.test(text))
     return text
       .replace(/^\s*\[(.*)\]\s*$/, '$1')
       .split(',')
-      .map((card) => card.trim().replace(/^"(.*)"$/, '$1'));
+      .map((mac) => mac.trim().replace(/^"(.*)"$/, '$1'));
   if (quotedKeys.has(key)) return text;
   const document = parseDocument(text);
   const [error] = document.errors;
@@ -192,7 +192,7 @@ function noValue(text: string): FarmError {
   return new FarmError('usage', `${text}: not a value that YAML knows`, 'quote it as in farm.yaml, e.g. tags=[a, b]');
 }
 
-/** Returns the nodes of a farm.yaml without errors, by name, with the keys and values that stand there. */
+/** Returns the raw node entries of a valid farm.yaml, by name. */
 export function nodesAsWritten(text: string): Readonly<Record<string, unknown>> {
   const quick = readNodeLines(text);
   if (quick !== undefined) return Object.fromEntries(quick.nodes);

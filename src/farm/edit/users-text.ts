@@ -1,10 +1,10 @@
 // Adds and removes users in the text of farm.yaml, and sets their passwords. Everything else stays as it is.
 import { Scalar } from 'yaml';
-import { nearest } from '../../base/complaints.ts';
+import { didYouMean } from '../../base/validation-errors.ts';
 import { FarmError } from '../../base/errors.ts';
 import type { AccountStatus } from '../config/account-status.ts';
-import { editEntries, entryPlaces, insertEntries, keyOf, rewritten } from './map-text.ts';
-import { wordText } from './nodes-text.ts';
+import { editEntries, entrySpans, insertEntries, keyOf, rewriteEntry } from './map-text.ts';
+import { yamlScalarText } from './nodes-text.ts';
 
 /** A new user, with the values that farm.yaml is to have. Undefined stands for the default. */
 export interface UserEntry extends AccountStatus {
@@ -20,7 +20,7 @@ export interface UserEntry extends AccountStatus {
   readonly password: string | undefined;
 }
 
-/** Returns `text`, a farm.yaml without errors, with one line for each of `users` behind the last user. */
+/** Appends `users`, one per line, to a valid farm.yaml. */
 export function insertUsers(text: string, users: readonly UserEntry[]): string {
   return users.length === 0 ? text : insertEntries(text, 'users', users.map(entryText));
 }
@@ -30,25 +30,25 @@ function entryText({ name, uid, group, fullName, home, shell, groups, sshKeys, p
     `uid: ${uid}`,
     ...(locked === true ? ['locked: true'] : []),
     ...(expires === undefined ? [] : [`expires: ${JSON.stringify(expires)}`]),
-    ...(group === undefined ? [] : [`group: ${wordText(group)}`]),
+    ...(group === undefined ? [] : [`group: ${yamlScalarText(group)}`]),
     ...(fullName === undefined ? [] : [`full_name: ${JSON.stringify(fullName)}`]),
     ...(home === undefined ? [] : [`home: ${home}`]),
     ...(shell === undefined ? [] : [`shell: ${shell}`]),
-    ...(groups.length === 0 ? [] : [`groups: [${groups.map(wordText).join(', ')}]`]),
+    ...(groups.length === 0 ? [] : [`groups: [${groups.map(yamlScalarText).join(', ')}]`]),
     ...(sshKeys.length === 0 ? [] : [`ssh_keys: [${sshKeys.map((key) => JSON.stringify(key)).join(', ')}]`]),
     ...(password === undefined ? [] : [`password: ${JSON.stringify(password)}`]),
   ];
-  return `${wordText(name)}: { ${fields.join(', ')} }`;
+  return `${yamlScalarText(name)}: { ${fields.join(', ')} }`;
 }
 
-/** Returns `text` with other hashes for the users of `hashes`; undefined takes the password away. Throws `users.missing`, `users.flow`. */
+/** Sets password hashes; undefined removes one. Throws `users.missing`, `users.flow`. */
 export function setPasswords(text: string, hashes: ReadonlyMap<string, string | undefined>): string {
   return edited(text, [...hashes.keys()], (block, name) =>
-    rewritten(block, (document) => {
+    rewriteEntry(block, (document) => {
       const path = [keyOf(document) ?? name, 'password'];
       const hash = hashes.get(name);
       if (hash === undefined) document.deleteIn(path);
-      // A plain value keeps the quotes and the comment that stand there.
+      // Setting a plain value preserves existing quotes and comment.
       else document.setIn(path, document.hasIn(path) ? hash : Object.assign(new Scalar(hash), { type: Scalar.QUOTE_DOUBLE }));
     }),
   );
@@ -58,7 +58,7 @@ export function setPasswords(text: string, hashes: ReadonlyMap<string, string | 
 export function setStatuses(text: string, statuses: ReadonlyMap<string, AccountStatus>): string {
   if (statuses.size === 0) return text;
   return edited(text, [...statuses.keys()], (block, name) =>
-    rewritten(block, (document) => {
+    rewriteEntry(block, (document) => {
       for (const [key, value] of Object.entries(statuses.get(name) ?? {})) document.setIn([keyOf(document) ?? name, key], value);
     }),
   );
@@ -70,17 +70,17 @@ export function removeUsers(text: string, names: readonly string[]): string {
 }
 
 function edited(text: string, names: readonly string[], edit: (block: string, name: string) => string | undefined): string {
-  const places = entryPlaces(text, 'users');
+  const places = entrySpans(text, 'users');
   if (places === undefined) {
     throw new FarmError(
       'users.flow',
-      'the users of farm.yaml stand in braces, all in one value',
+      'the users of farm.yaml are written in braces, all in one value',
       'write them in lines of their own: users:, and below it ann: { ... }',
     );
   }
   const missing = names.filter((name) => !places.has(name));
   if (missing.length > 0) {
-    const lines = missing.map((name) => `farm.yaml has no user ${name.replace(/[\p{Cc}\p{Cf}]/gu, '?')}${nearest(name, [...places.keys()])}`);
+    const lines = missing.map((name) => `farm.yaml has no user ${name.replace(/[\p{Cc}\p{Cf}]/gu, '?')}${didYouMean(name, [...places.keys()])}`);
     throw new FarmError('users.missing', lines.join('\n'), 'nothing was changed; farm user list shows all, and users of this server are changed on it');
   }
   const wanted = new Set(names);

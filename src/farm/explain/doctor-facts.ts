@@ -1,21 +1,21 @@
-// Collects the facts that `farm doctor` judges: the cards, ports, firewall, clock and disk of this machine.
+// Collects this machine's NIC, port, firewall, clock and disk state for `farm doctor`.
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { FarmError, systemCode } from '../../base/errors.ts';
-import { cardAddresses } from '../../base/network/card-addresses.ts';
+import { interfaceAddresses } from '../../base/network/interface-addresses.ts';
 import { imagesDirectory, stateDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import { readServerAccounts } from '../config/server-account-files.ts';
 import { withServerAccounts } from '../config/server-accounts.ts';
 import { Images } from '../images/images.ts';
-import type { DhcpProbe, ServerAccountsFact, ServerCard, ServerFacts } from './doctor.ts';
+import type { DhcpProbe, ServerAccountsFact, ServerNic, ServerFacts } from './doctor.ts';
 import { tryPorts } from './doctor-ports.ts';
 import { probeDhcp } from './other-dhcp.ts';
 
 const run = promisify(execFile);
-const programTimeout = 5000;
+const programTimeoutMs = 5000;
 
 export async function gatherFacts(farm: Farm, serving: boolean, isRoot: boolean, overlayFaults: ServerFacts['overlayFaults']): Promise<ServerFacts> {
   const { directory } = farm;
@@ -26,7 +26,7 @@ export async function gatherFacts(farm: Farm, serving: boolean, isRoot: boolean,
   return {
     isRoot,
     serving,
-    cards: cards(),
+    cards: readNics(),
     ports: serving ? [] : await tryPorts(farm),
     otherServers,
     firewall,
@@ -36,7 +36,7 @@ export async function gatherFacts(farm: Farm, serving: boolean, isRoot: boolean,
     builtImages: new Set([...wanted].filter((image) => images.current(image) !== undefined)),
     serverAccounts: accountsFact(farm),
     overlayFaults,
-    mostNeighbours: mostNeighbours(),
+    maxNeighbours: neighbourTableLimit(),
   };
 }
 
@@ -52,7 +52,7 @@ function accountsFact(farm: Farm): ServerAccountsFact | undefined {
   }
 }
 
-function mostNeighbours(): number | undefined {
+function neighbourTableLimit(): number | undefined {
   try {
     return Number(readFileSync('/proc/sys/net/ipv4/neigh/default/gc_thresh3', 'utf8'));
   } catch (error) {
@@ -73,15 +73,15 @@ function keyMode(directory: string): number {
 
 async function probes(farm: Farm, isRoot: boolean): Promise<ReadonlyMap<string, DhcpProbe>> {
   if (!isRoot) return new Map();
-  const asked = farm.networks.flatMap(({ name, link, dhcp }) => (link.kind === 'direct' && dhcp !== 'off' ? [{ name, card: link.interface }] : []));
-  return new Map(await Promise.all(asked.map(async ({ name, card }): Promise<[string, DhcpProbe]> => [name, await probeDhcp(card)])));
+  const targets = farm.networks.flatMap(({ name, link, dhcp }) => (link.kind === 'direct' && dhcp !== 'off' ? [{ name, card: link.interface }] : []));
+  return new Map(await Promise.all(targets.map(async ({ name, card: nic }): Promise<[string, DhcpProbe]> => [name, await probeDhcp(nic)])));
 }
 
-/** Reads the network cards from sysfs, which has cards without an address, too. */
-function cards(): ReadonlyMap<string, ServerCard> {
-  const addressesOf = cardAddresses();
+/** Uses sysfs, which also lists NICs without an address. */
+function readNics(): ReadonlyMap<string, ServerNic> {
+  const addressesOf = interfaceAddresses();
   return new Map(
-    readdirSync('/sys/class/net').map((name): [string, ServerCard] => {
+    readdirSync('/sys/class/net').map((name): [string, ServerNic] => {
       const flags = Number(readFileSync(`/sys/class/net/${name}/flags`, 'utf8'));
       return [
         name,
@@ -100,7 +100,7 @@ function carrier(name: string): boolean | undefined {
     return readFileSync(`/sys/class/net/${name}/carrier`, 'utf8').trim() === '1';
   } catch (error) {
     if (systemCode(error) !== 'EINVAL') throw error;
-    return undefined; // the card is down
+    return undefined; // the NIC is down
   }
 }
 
@@ -124,8 +124,8 @@ async function synchronised(): Promise<boolean | undefined> {
 /** Returns the output of a program; undefined if the program is not installed, or if this user may not run it. */
 async function output(program: string, args: readonly string[]): Promise<string | undefined> {
   try {
-    return (await run(program, [...args], { timeout: programTimeout })).stdout;
+    return (await run(program, [...args], { timeout: programTimeoutMs })).stdout;
   } catch {
-    return undefined; // the check then says that the firewall could not be asked
+    return undefined; // reported as unknown
   }
 }

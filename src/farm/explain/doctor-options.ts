@@ -1,12 +1,12 @@
 // Finds DHCP options in farm.yaml for which UEFI firmware would drop a whole reply.
-import { firmwareFault } from '../../dhcp/firmware-options.ts';
+import { uefiRejectionReason } from '../../dhcp/firmware-options.ts';
 import { optionName } from '../../dhcp/known-options.ts';
 import type { Farm, FarmOption } from '../config/farm.ts';
 import type { Finding } from './finding.ts';
 
-/** Returns a finding for each such option, by the place where it stands. */
+/** Returns one finding per offending option, with its farm.yaml key. */
 export function optionFindings({ options, networks, profiles, nodes }: Farm): readonly Finding[] {
-  // A profile has the options of those that it inherits from, too: the ancestors are looked at first.
+  // Visit ancestors first, so an inherited option is reported where it is defined.
   const oldestFirst = [...profiles].sort((a, b) => a.ancestors.length - b.ancestors.length);
   const scopes: readonly (readonly [string, readonly FarmOption[]])[] = [
     ['', options],
@@ -17,7 +17,7 @@ export function optionFindings({ options, networks, profiles, nodes }: Farm): re
   const seen = new Set<FarmOption>();
   return scopes.flatMap(([prefix, list]) =>
     list.flatMap((option): readonly Finding[] => {
-      const why = seen.has(option) ? undefined : firmwareFault(option.code, option.value);
+      const why = seen.has(option) ? undefined : uefiRejectionReason(option.code, option.value);
       seen.add(option);
       if (why === undefined) return [];
       const key = `${prefix}options.${option.name}`;

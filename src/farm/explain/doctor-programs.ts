@@ -1,4 +1,4 @@
-// Finds the programs that a server needs and lacks, and makes the one line that installs them: for `farm doctor`.
+// Finds missing programs for `farm doctor` and suggests the install command.
 import { isInstalled } from '../../base/processes.ts';
 import type { Finding } from './finding.ts';
 

@@ -1,16 +1,15 @@
-// The checks of `farm doctor`: judges the facts of this machine, and says what is wrong and what to do. Pure.
+// The `farm doctor` checks: turns server facts into findings with hints. Pure.
 import type { Cidr, Ipv4 } from '../../base/addresses.ts';
-import type { DamagedImage } from '../../image/built.ts';
-import { doubtsOf } from '../config/doubts.ts';
+import type { DamagedImage } from '../../image/manifest.ts';
+import { configWarnings } from '../config/warnings.ts';
 import { cidrText, type Farm, type Network } from '../config/farm.ts';
-import type { OverlayFault } from '../published/farm-overlay.ts';
+import type { OverlayProblem } from '../published/farm-overlay.ts';
 import { optionFindings } from './doctor-options.ts';
 import type { Finding } from './finding.ts';
 
-/** A network card of this machine. */
-export interface ServerCard {
+export interface ServerNic {
   readonly up: boolean;
-  /** True if the card has a link to another device; undefined if the card cannot tell. */
+  /** Link state; undefined if unknown. */
   readonly carrier: boolean | undefined;
   readonly addresses: readonly Cidr[];
 }
@@ -19,8 +18,8 @@ export interface WantedPort {
   readonly protocol: 'tcp' | 'udp';
   readonly port: number;
   readonly service: string;
-  /** True if the socket is tied to the network's card. Then servers on other cards may have the same port. */
-  readonly tied: boolean;
+  /** If set, servers on other NICs may use the same port. */
+  readonly boundToNic: boolean;
 }
 
 /** A port, and the result of an attempt to open it. */
@@ -28,23 +27,22 @@ export interface TriedPort extends WantedPort {
   readonly found: 'free' | 'taken' | 'unknown';
 }
 
-/** The DHCP servers that answered in a network, or the reason why nobody could listen. */
+/** The DHCP servers that replied, or why the probe failed. */
 export type DhcpProbe = { readonly kind: 'heard'; readonly servers: readonly Ipv4[] } | { readonly kind: 'unheard'; readonly why: string };
 
 export type ServerAccountsFact =
   | { readonly kind: 'found'; readonly users: readonly string[]; readonly warnings: readonly string[] }
   | { readonly kind: 'failed'; readonly why: string; readonly remedy: string | undefined };
 
-/** The facts of this machine that the checks judge. */
 export interface ServerFacts {
   readonly isRoot: boolean;
   readonly serving: boolean;
-  readonly cards: ReadonlyMap<string, ServerCard>;
+  readonly cards: ReadonlyMap<string, ServerNic>;
   /** The ports that were tried; none while the farm is served. */
   readonly ports: readonly TriedPort[];
   /** DHCP servers by the name of the network. */
   readonly otherServers: ReadonlyMap<string, DhcpProbe>;
-  /** Sentences about firewall rules that drop packets by default; undefined if no firewall could be asked. */
+  /** Describes default-drop rules; undefined if the firewall could not be queried. */
   readonly firewall: readonly string[] | undefined;
   readonly clockSynchronised: boolean | undefined;
   readonly freeBytes: number;
@@ -56,53 +54,53 @@ export interface ServerFacts {
   /** The accounts that `users_from_server` finds, or the reason why it fails; undefined if farm.yaml has no such key. */
   readonly serverAccounts: ServerAccountsFact | undefined;
   /** Files of the overlays that cannot be used, or not for all nodes. */
-  readonly overlayFaults: readonly OverlayFault[];
-  /** Most entries of the kernel's ARP table; undefined in a network namespace, which does not show it. */
-  readonly mostNeighbours: number | undefined;
+  readonly overlayFaults: readonly OverlayProblem[];
+  /** ARP table limit; not visible in a network namespace. */
+  readonly maxNeighbours: number | undefined;
 }
 
-/** Free space that is enough for two versions of an image with their packed roots: the next version is built beside the present one. */
-const comfortableBytes = 4 * 1024 ** 3;
-const neededBytes = 512 * 1024 ** 2;
+/** Fits two image versions with packed roots, as needed during a rebuild. */
+const recommendedFreeBytes = 4 * 1024 ** 3;
+const minFreeBytes = 512 * 1024 ** 2;
 
 export function diagnose(farm: Farm, facts: ServerFacts): readonly Finding[] {
   return [
-    ...rights(facts),
-    ...farm.networks.flatMap((network) => [...card(network, facts), ...otherDhcp(network, facts)]),
+    ...checkPrivileges(facts),
+    ...farm.networks.flatMap((network) => [...checkNic(network, facts), ...checkOtherDhcp(network, facts)]),
     ...ports(facts),
     ...firewall(farm, facts),
     ...images(farm, facts),
     ...overlayFindings(facts.overlayFaults),
     ...nodes(farm),
-    ...doubtsOf(farm).map((doubt): Finding => ({ check: 'farm.yaml', state: 'warn', ...doubt })),
+    ...configWarnings(farm).map((warning): Finding => ({ check: 'farm.yaml', state: 'warn', ...warning })),
     ...optionFindings(farm),
-    ...neighbours(farm, facts),
+    ...checkArpTable(farm, facts),
     ...serverUsers(farm, facts),
-    space(facts),
-    key(facts),
-    clock(facts),
+    checkFreeSpace(facts),
+    checkKeyMode(facts),
+    checkClock(facts),
   ];
 }
 
-function rights({ isRoot, serving }: ServerFacts): readonly Finding[] {
+function checkPrivileges({ isRoot, serving }: ServerFacts): readonly Finding[] {
   if (isRoot || serving) return [];
   return [
-    { check: 'rights', state: 'warn', says: 'this is not root: ports below 1024 and the look for other DHCP servers need it', remedy: 'sudo farm doctor' },
+    { check: 'rights', state: 'warn', says: 'this is not root: ports below 1024 and the probe for other DHCP servers need it', remedy: 'sudo farm doctor' },
   ];
 }
 
-function card({ name, link, server, subnet }: Network, { cards }: ServerFacts): readonly Finding[] {
+function checkNic({ name, link, server, subnet }: Network, { cards: nics }: ServerFacts): readonly Finding[] {
   if (link.kind !== 'direct') return [];
   const check = `network ${name}`;
   const wanted = `${server}/${subnet.prefix}`;
-  const found = cards.get(link.interface);
+  const found = nics.get(link.interface);
   if (found === undefined) {
     return [
       {
         check,
         state: 'bad',
         says: `there is no network card ${link.interface}`,
-        remedy: `cards are ${[...cards.keys()].join(', ')}: correct \`interface\` in farm.yaml`,
+        remedy: `interfaces are ${[...nics.keys()].join(', ')}: correct \`interface\` in farm.yaml`,
       },
     ];
   }
@@ -127,17 +125,17 @@ function card({ name, link, server, subnet }: Network, { cards }: ServerFacts): 
         check,
         state: 'warn',
         says: `nothing is plugged into ${link.interface}, or what is there is off`,
-        remedy: 'look at the switch, and whether the cable is in another card',
+        remedy: 'check the switch, and whether the cable is in another NIC',
       },
     ];
   return [{ check, state: 'ok', says: `${wanted} on ${link.interface}` }];
 }
 
-function otherDhcp({ name, dhcp, server }: Network, { otherServers }: ServerFacts): readonly Finding[] {
+function checkOtherDhcp({ name, dhcp, server }: Network, { otherServers }: ServerFacts): readonly Finding[] {
   const probe = otherServers.get(name);
   if (probe === undefined) return [];
   const check = `other DHCP, ${name}`;
-  if (probe.kind === 'unheard') return [{ check, state: 'warn', says: `nobody could look: ${probe.why}` }];
+  if (probe.kind === 'unheard') return [{ check, state: 'warn', says: `could not probe: ${probe.why}` }];
   const others = probe.servers.filter((address) => address !== server);
   const who = others.join(', ');
   if (dhcp === 'full' && others.length > 0) {
@@ -165,16 +163,16 @@ function otherDhcp({ name, dhcp, server }: Network, { otherServers }: ServerFact
 
 export function wantedPorts({ httpPort, tls, networks }: Farm): readonly WantedPort[] {
   const dhcp: readonly WantedPort[] = [
-    { protocol: 'udp', port: 67, service: 'DHCP', tied: true },
-    { protocol: 'udp', port: 4011, service: 'PXE', tied: true },
+    { protocol: 'udp', port: 67, service: 'DHCP', boundToNic: true },
+    { protocol: 'udp', port: 4011, service: 'PXE', boundToNic: true },
   ];
   return [
     ...(networks.some((network) => network.dhcp !== 'off') ? dhcp : []),
-    { protocol: 'udp', port: 69, service: 'TFTP', tied: false },
-    { protocol: 'tcp', port: httpPort, service: 'HTTP', tied: false },
-    ...(tls === undefined ? [] : [{ protocol: 'tcp', port: tls.port, service: 'HTTPS', tied: false } as const]),
-    { protocol: 'tcp', port: 2049, service: 'NFS', tied: false },
-    { protocol: 'udp', port: 2049, service: 'NFS', tied: false },
+    { protocol: 'udp', port: 69, service: 'TFTP', boundToNic: false },
+    { protocol: 'tcp', port: httpPort, service: 'HTTP', boundToNic: false },
+    ...(tls === undefined ? [] : [{ protocol: 'tcp', port: tls.port, service: 'HTTPS', boundToNic: false } as const]),
+    { protocol: 'tcp', port: 2049, service: 'NFS', boundToNic: false },
+    { protocol: 'udp', port: 2049, service: 'NFS', boundToNic: false },
   ];
 }
 
@@ -215,8 +213,8 @@ function images({ profiles, nodes: all }: Farm, { builtImages, damagedImages = [
   });
 }
 
-export function overlayFindings(faults: readonly OverlayFault[]): readonly Finding[] {
-  return faults.map(({ error, hint, kept }) => ({
+export function overlayFindings(errors: readonly OverlayProblem[]): readonly Finding[] {
+  return errors.map(({ error, hint, kept }) => ({
     check: 'overlays',
     state: 'warn',
     says: `${error}: nodes get ${kept}`,
@@ -229,15 +227,15 @@ function nodes({ nodes: all, unknown }: Farm): readonly Finding[] {
   return [{ check: 'nodes', state: 'warn', says: 'none yet', remedy: 'farm add-node <mac>, or farm add-node --discover 10' }];
 }
 
-/** Compares the number of nodes with the size of the ARP table: beyond gc_thresh3 (arp(7)) packets fail with ENOBUFS. A tenth is left for machines that are no nodes. */
-function neighbours({ nodes: all }: Farm, { mostNeighbours }: ServerFacts): readonly Finding[] {
+/** Beyond gc_thresh3 (arp(7)), sends fail with ENOBUFS. Reserves a tenth for other machines. */
+function checkArpTable({ nodes: all }: Farm, { maxNeighbours }: ServerFacts): readonly Finding[] {
   const near = all.filter(({ network }) => network.link.kind === 'direct').length; // the others are reached through their router
-  if (mostNeighbours === undefined || near <= 0.9 * mostNeighbours) return [];
+  if (maxNeighbours === undefined || near <= 0.9 * maxNeighbours) return [];
   return [
     {
       check: 'nodes',
       state: 'warn',
-      says: `${near} on this server's own networks, and the kernel's ARP table has room for ${mostNeighbours} machines: some will not be reached`,
+      says: `${near} on this server's own networks, and the kernel's ARP table has room for ${maxNeighbours} machines: some will not be reached`,
       remedy: `sysctl -w net.ipv4.neigh.default.gc_thresh3=${2 * near}, and make it last in /etc/sysctl.d`,
     },
   ];
@@ -258,22 +256,22 @@ function serverUsers({ usersFromServer: wanted }: Farm, { serverAccounts: fact }
   const shown = users.slice(0, 8).join(', ');
   return [
     { check, state: 'ok', says: `${users.length} on nodes: ${shown}${users.length > 8 ? ', ...' : ''}` },
-    ...warnings.map((says): Finding => ({ check, state: 'warn', says, remedy: 'mend it on this server, or name the account under `except`' })),
+    ...warnings.map((says): Finding => ({ check, state: 'warn', says, remedy: 'fix it on this server, or name the account under `except`' })),
   ];
 }
 
-function space({ freeBytes }: ServerFacts): Finding {
+function checkFreeSpace({ freeBytes }: ServerFacts): Finding {
   const says = `${(freeBytes / 1024 ** 3).toFixed(1)} GiB free for images and what nodes write`;
-  if (freeBytes >= comfortableBytes) return { check: 'space', state: 'ok', says };
+  if (freeBytes >= recommendedFreeBytes) return { check: 'space', state: 'ok', says };
   return {
     check: 'space',
-    state: freeBytes < neededBytes ? 'bad' : 'warn',
+    state: freeBytes < minFreeBytes ? 'bad' : 'warn',
     says,
     remedy: 'an image needs about 2 GiB while it is built: df -h, and remove what is not needed',
   };
 }
 
-function key({ keyMode }: ServerFacts): Finding {
+function checkKeyMode({ keyMode }: ServerFacts): Finding {
   if ((keyMode & 0o077) === 0) return { check: 'key', state: 'ok', says: 'only its owner can read state/key' };
   return {
     check: 'key',
@@ -283,8 +281,8 @@ function key({ keyMode }: ServerFacts): Finding {
   };
 }
 
-function clock({ clockSynchronised }: ServerFacts): Finding {
+function checkClock({ clockSynchronised }: ServerFacts): Finding {
   if (clockSynchronised !== false)
-    return { check: 'clock', state: 'ok', says: clockSynchronised === true ? 'synchronised' : 'nobody could say whether it is synchronised' };
+    return { check: 'clock', state: 'ok', says: clockSynchronised === true ? 'synchronised' : 'synchronisation status unknown' };
   return { check: 'clock', state: 'warn', says: "not synchronised: files that nodes write carry this server's time", remedy: 'timedatectl set-ntp true' };
 }

@@ -1,74 +1,74 @@
-// Explains what the DHCP server answers a machine, by asking the server's own rules (dhcp/answer.ts).
+// Explains the DHCP reply to a machine by running the server's own rules.
 import { type Ipv4, ipv4Any } from '../../base/addresses.ts';
 import type { BootPlan } from '../../boot/plan.ts';
-import { answerDhcp, type DhcpAnswer, type DhcpContext } from '../../dhcp/answer.ts';
+import { answerDhcp, type DhcpDecision, type DhcpContext } from '../../dhcp/answer.ts';
 import { composeDiscover, type DiscoveringFirmware, type DiscoveringLoader, type DiscoveringMachine } from '../../dhcp/discover.ts';
 import type { LeaseCopy } from '../../dhcp/leases/lease-store.ts';
 import { leaseNow } from '../../dhcp/leases/lease-time.ts';
-import type { DhcpQuestions } from '../../dhcp/questions.ts';
+import type { DhcpCallbacks } from '../../dhcp/callbacks.ts';
 import { cidrText, type Farm, type Network, type Node } from '../config/farm.ts';
-import { type IdentityKind, recognise } from '../config/places.ts';
+import { type IdentityKind, identifyNode } from '../config/places.ts';
 import { durationText } from '../config/quantities.ts';
 import type { Registry } from '../config/registry.ts';
-import { bootKinds, bootRows, optionRows, type WhyBoot, type WhyOption } from './explain-reply.ts';
+import { bootKinds, bootRows, optionRows, type ExplainedBootFile, type ExplainedOption } from './explain-reply.ts';
 
-/** A machine as a person describes it. Without a relay the machine is taken to be in its own network, or in the first on a card of this server. */
-export interface DhcpQuestion extends Omit<DiscoveringMachine, 'subnet'> {
+/** A machine as described by the user. Without a relay, assumes its own network or the first directly attached one. */
+export interface DhcpQuery extends Omit<DiscoveringMachine, 'subnet'> {
   /** Firmware whose boot files are asked for; absent: every kind. */
   readonly firmware?: DiscoveringFirmware | undefined;
 }
 
-/** Everything that the server's rules look at. */
-export interface AskedFarm {
+/** Inputs of the DHCP rules. */
+export interface ExplainContext {
   readonly farm: Farm;
   readonly registry: Registry;
-  /** Questions of the server's rules, with the same answers as in the server. */
-  readonly questions: DhcpQuestions;
+  /** The same callbacks as in the server. */
+  readonly callbacks: DhcpCallbacks;
   /** Returns the plan by which a node boots now; undefined if its image was never built. */
   readonly plan: (node: Node) => BootPlan | undefined;
   readonly leases: LeaseCopy;
 }
 
-export interface WhyStep {
+export interface ExplanationStep {
   readonly about: 'network' | 'identity' | 'policy' | 'address' | 'lease';
   readonly says: string;
 }
 
-export interface DhcpWhy {
+export interface DhcpExplanation {
   /** Outcome. `node`: a fixed address; `lease`: an address of the dynamic range; `register`: the machine becomes a node; `silence`: no answer. */
   readonly verdict: 'node' | 'lease' | 'register' | 'silence';
   readonly node?: string | undefined;
   readonly network?: string | undefined;
   /** Address of the node, or the one that the machine would be offered now. */
   readonly address?: Ipv4;
-  /** Seconds of the lease; null for a lease without end. */
+  /** Null for an infinite lease. */
   readonly leaseSeconds?: number | null;
-  readonly steps: readonly WhyStep[];
-  readonly options: readonly WhyOption[];
-  readonly boot: readonly WhyBoot[];
+  readonly steps: readonly ExplanationStep[];
+  readonly options: readonly ExplainedOption[];
+  readonly boot: readonly ExplainedBootFile[];
 }
 
-/** Explains the answer to one machine. Nothing changes but the copy of the leases, in which the machine is offered an address. */
-export function explainDhcp(asked: AskedFarm, question: DhcpQuestion): DhcpWhy {
-  const { farm, registry, plan } = asked;
-  const recognised = recognise(registry, question);
+/** Explains the reply to one machine. Modifies only the copy of the leases. */
+export function explainDhcp(farmContext: ExplainContext, query: DhcpQuery): DhcpExplanation {
+  const { farm, registry, plan } = farmContext;
+  const recognised = identifyNode(registry, query);
   const node = recognised?.node;
-  const { network, says } = whereabouts(farm, registry, question, node);
-  const ask = discoverer(asked, node === undefined ? withFormerClientId(asked, question, network) : question, network);
-  const answers = bootKinds(question.firmware).map((kind) => ({ client: kind.client, answer: ask(kind.firmware, kind.loader) }));
-  // Another server may give the addresses here, and then farm offers boot files to some kinds of client only: one offer is enough for an answer.
-  const decisive = answers.find(({ answer }) => answer.kind === 'reply')?.answer ?? ask(question.firmware ?? 'bios', 'rom');
+  const { network, says } = locateClient(farm, registry, query, node);
+  const ask = discoverer(farmContext, node === undefined ? withFormerClientId(farmContext, query, network) : query, network);
+  const answers = bootKinds(query.firmware).map((kind) => ({ client: kind.client, answer: ask(kind.firmware, kind.loader) }));
+  // In proxy mode only some client types get an offer; any one counts.
+  const decisive = answers.find(({ answer }) => answer.kind === 'reply')?.answer ?? ask(query.firmware ?? 'bios', 'rom');
   const { event, reason, host } = decisive.exchange;
   const common = {
     node: node?.name,
     network: network?.name,
     steps: [
       { about: 'network', says } as const,
-      ...identitySteps(registry, question, recognised?.by),
-      ...(network === undefined ? [] : [...policySteps(farm, network, node), ...addressSteps(asked, question, network, node, decisive)]),
+      ...identitySteps(registry, query, recognised?.by),
+      ...(network === undefined ? [] : [...policySteps(farm, network, node), ...addressSteps(farmContext, query, network, node, decisive)]),
     ],
   };
-  const system = ask(question.firmware ?? 'bios', 'system');
+  const system = ask(query.firmware ?? 'bios', 'system');
   const boot = decisive.kind === 'reply' || reason === 'no-boot-file' ? bootRows(answers, node !== undefined && plan(node) === undefined) : [];
   if (decisive.kind === 'silence' || host === undefined || network === undefined) {
     return { verdict: reason === 'registering' ? 'register' : 'silence', ...common, options: [], boot };
@@ -76,7 +76,7 @@ export function explainDhcp(asked: AskedFarm, question: DhcpQuestion): DhcpWhy {
   return {
     verdict: node === undefined ? 'lease' : 'node',
     ...common,
-    steps: [...common.steps, ...secondCardSteps(node, system)],
+    steps: [...common.steps, ...secondNicSteps(node, system)],
     address: host.address,
     ...(event === 'dhcp.proxy-offer' ? {} : { leaseSeconds: host.leaseSeconds === Number.POSITIVE_INFINITY ? null : host.leaseSeconds }),
     options: optionRows(farm, network, node, system),
@@ -84,59 +84,56 @@ export function explainDhcp(asked: AskedFarm, question: DhcpQuestion): DhcpWhy {
   };
 }
 
-/** Returns a function that has the rules answer the machine's DISCOVER, as the service on the card of `network` would. */
-function discoverer({ questions, leases }: AskedFarm, question: DhcpQuestion, network: Network | undefined) {
+/** Returns a function that simulates the machine's DISCOVER on `network`. */
+function discoverer({ callbacks, leases }: ExplainContext, query: DhcpQuery, network: Network | undefined) {
   const context: DhcpContext = {
     server: network?.server ?? ipv4Any,
     names: [],
-    questions,
+    callbacks,
     leases: leases.table,
     now: leaseNow(leases.time),
     port: 67,
   };
-  const machine = question.relay === undefined && network !== undefined ? { ...question, subnet: network.subnet.address } : question;
-  return (firmware: DiscoveringFirmware, loader: DiscoveringLoader): DhcpAnswer => answerDhcp(composeDiscover(machine, firmware, loader), context);
+  const machine = query.relay === undefined && network !== undefined ? { ...query, subnet: network.subnet.address } : query;
+  return (firmware: DiscoveringFirmware, loader: DiscoveringLoader): DhcpDecision => answerDhcp(composeDiscover(machine, firmware, loader), context);
 }
 
-/**
- * Adds the client id of the machine's last lease in this network, if the question has none: leases are kept by client id, and many systems send another
- * one than the address of their card.
- */
-function withFormerClientId({ registry, leases }: AskedFarm, question: DhcpQuestion, network: Network | undefined): DhcpQuestion {
-  if (question.clientId !== undefined) return question;
-  const known = leases.table.book.list(leaseNow(leases.time)).filter((lease) => lease.network === network?.name && lease.mac === question.mac);
+/** Defaults to the client id of the machine's last lease: leases are keyed by client id, which often differs from the MAC address. */
+function withFormerClientId({ registry, leases }: ExplainContext, query: DhcpQuery, network: Network | undefined): DhcpQuery {
+  if (query.clientId !== undefined) return query;
+  const known = leases.table.book.list(leaseNow(leases.time)).filter((lease) => lease.network === network?.name && lease.mac === query.mac);
   const { key } = known.find(({ state }) => state === 'leased') ?? known.at(-1) ?? {};
-  return key === undefined || registry.byClientId.has(key) ? question : { ...question, clientId: Buffer.from(key, 'hex') };
+  return key === undefined || registry.byClientId.has(key) ? query : { ...query, clientId: Buffer.from(key, 'hex') };
 }
 
-/** Returns the policies of farm.yaml for this network: for all its machines, then for those that are no nodes. */
-function policySteps(farm: Farm, { name, dhcp, unknown }: Network, node: Node | undefined): readonly WhyStep[] {
-  const policy = (says: string): WhyStep => ({ about: 'policy', says });
+/** Explains the network's DHCP mode and unknown-machine policy. */
+function policySteps(farm: Farm, { name, dhcp, unknown }: Network, node: Node | undefined): readonly ExplanationStep[] {
+  const policy = (says: string): ExplanationStep => ({ about: 'policy', says });
   if (dhcp === 'off') return [policy(`networks.${name}.dhcp is off: farm says nothing there`)];
   if (dhcp === 'proxy') {
     const mode = policy(`networks.${name}.dhcp is proxy: another server gives the addresses, farm adds what is to be booted`);
     return node === undefined ? [mode, policy('machines that are in no registry get nothing here')] : [mode];
   }
   if (node !== undefined) return [];
-  const whose = unknown === farm.unknown ? 'unknown' : `networks.${name}.unknown`;
-  if (unknown.kind === 'ignore') return [policy(`${whose} is ignore: machines that are in no registry get no answer`)];
-  if (unknown.kind === 'lease') return [policy(`${whose} is lease: machines that are in no registry get an address for a time`)];
+  const policyKey = unknown === farm.unknown ? 'unknown' : `networks.${name}.unknown`;
+  if (unknown.kind === 'ignore') return [policy(`${policyKey} is ignore: machines that are in no registry get no answer`)];
+  if (unknown.kind === 'lease') return [policy(`${policyKey} is lease: machines that are in no registry get an address for a time`)];
   const { limit, windowSeconds, profile } = unknown;
   const time = windowSeconds === Number.POSITIVE_INFINITY ? 'as long as farm serve runs' : `${durationText(windowSeconds)} from the start of farm serve`;
   return [
     policy(
-      `${whose} is register: machines that boot from the network become nodes of profile ${profile.name}, up to ${limit}, for ${time}; the log says register.closed when that is over`,
+      `${policyKey} is register: machines that boot from the network become nodes of profile ${profile.name}, up to ${limit}, for ${time}; the log says register.closed when that is over`,
     ),
   ];
 }
 
-/** Returns the address and the lease that the answer gives, with their keys in farm.yaml, or the reason why it gives none. */
-function addressSteps(asked: AskedFarm, question: DhcpQuestion, network: Network, node: Node | undefined, decisive: DhcpAnswer): readonly WhyStep[] {
-  const address = (says: string): WhyStep => ({ about: 'address', says });
+/** Explains the offered address and lease with their farm.yaml keys, or the refusal. */
+function addressSteps(farmContext: ExplainContext, query: DhcpQuery, network: Network, node: Node | undefined, decisive: DhcpDecision): readonly ExplanationStep[] {
+  const address = (says: string): ExplanationStep => ({ about: 'address', says });
   const { event, reason, detail = '', host } = decisive.exchange;
   if (decisive.kind === 'silence' || host === undefined) {
     if (reason === 'registering') return [address(`the next free one of ${rangeText(network, 'range')}`)];
-    // The steps before this one, or the boot files after it, give these reasons already.
+    // Already explained by earlier steps or the boot files.
     return reason === 'off' || reason === 'unknown-machine' || reason === 'no-boot-file' ? [] : [address(`none: ${detail}`)];
   }
   if (event === 'dhcp.proxy-offer') {
@@ -144,17 +141,17 @@ function addressSteps(asked: AskedFarm, question: DhcpQuestion, network: Network
     return [address(`none from farm: the other server has to give ${own}`)];
   }
   if (node !== undefined) {
-    return [address(`${host.address}, nodes.${node.name}.ip`), { about: 'lease', says: 'without end: the address is its own, and its root hangs on it' }];
+    return [address(`${host.address}, nodes.${node.name}.ip`), { about: 'lease', says: 'infinite: the address is reserved, and its root depends on it' }];
   }
-  const origin = network.leaseSeconds === asked.farm.leaseSeconds ? 'lease_time' : `networks.${network.name}.lease_time`;
-  return [address(leaseText(asked.leases, question, network, host.address)), { about: 'lease', says: `${durationText(host.leaseSeconds)}, ${origin}` }];
+  const origin = network.leaseSeconds === farmContext.farm.leaseSeconds ? 'lease_time' : `networks.${network.name}.lease_time`;
+  return [address(leaseText(farmContext.leases, query, network, host.address)), { about: 'lease', says: `${durationText(host.leaseSeconds)}, ${origin}` }];
 }
 
-/** Says what the operating system of a node gets on this card if another of the node's cards has the address. */
-function secondCardSteps(node: Node | undefined, { exchange: { reason, detail, host } }: DhcpAnswer): readonly WhyStep[] {
+/** Explains what the OS gets when another of the node's NICs holds the address. */
+function secondNicSteps(node: Node | undefined, { exchange: { reason, detail, host } }: DhcpDecision): readonly ExplanationStep[] {
   if (node === undefined || host?.name === node.name) return [];
   if (reason === 'second-card') return [{ about: 'address', says: `none for its operating system: ${detail}` }];
-  return host === undefined ? [] : [{ about: 'address', says: `${host.address} for its operating system: another of its cards has ${node.address}` }];
+  return host === undefined ? [] : [{ about: 'address', says: `${host.address} for its operating system: another of its NICs has ${node.address}` }];
 }
 
 function rangeText(network: Network, key: 'range' | 'dynamic'): string {
@@ -162,11 +159,8 @@ function rangeText(network: Network, key: 'range' | 'dynamic'): string {
   return `${range === undefined ? '' : `${range.first}-${range.last}, `}networks.${network.name}.${key}`;
 }
 
-/**
- * Returns where the address comes from. The server may have offered or probed addresses since it wrote its leases down, so only an address that is leased is
- * certain.
- */
-function leaseText({ table, time }: LeaseCopy, { mac, clientId }: DhcpQuestion, network: Network, address: Ipv4): string {
+/** Explains the address's origin. Only leased addresses are certain: offers and probes are not journaled. */
+function leaseText({ table, time }: LeaseCopy, { mac, clientId }: DhcpQuery, network: Network, address: Ipv4): string {
   const lease = table.book.list(leaseNow(time)).find((each) => each.address === address);
   if (lease?.state === 'leased') return `${address}, leased to it (farm leases)`;
   const range = rangeText(network, 'dynamic');
@@ -174,7 +168,7 @@ function leaseText({ table, time }: LeaseCopy, { mac, clientId }: DhcpQuestion, 
   return isFormer ? `${address}, which it had, if it is free; else one of ${range}` : `${address}, if it is free; else one of ${range}`;
 }
 
-function whereabouts(farm: Farm, registry: Registry, { relay }: DhcpQuestion, node: Node | undefined): { readonly network?: Network; readonly says: string } {
+function locateClient(farm: Farm, registry: Registry, { relay }: DhcpQuery, node: Node | undefined): { readonly network?: Network; readonly says: string } {
   if (relay !== undefined) {
     const network = registry.networkOf(relay);
     if (network === undefined) return { says: `none: the relay ${relay} is in none of the farm's networks` };
@@ -184,22 +178,22 @@ function whereabouts(farm: Farm, registry: Registry, { relay }: DhcpQuestion, no
     return { network: node.network, says: `${networkText(node.network)}: taken to be asking in its own network (--relay names another)` };
   }
   const network = farm.networks.find(({ link }) => link.kind === 'direct');
-  if (network === undefined) return { says: 'none: the farm has no network on a card of this server' };
-  return { network, says: `${networkText(network)}: the first one on a card of this server (--relay names another)` };
+  if (network === undefined) return { says: 'none: the farm has no network on a NIC of this server' };
+  return { network, says: `${networkText(network)}: the first one on a NIC of this server (--relay names another)` };
 }
 
 function networkText({ name, subnet, link }: Network): string {
   return `${name} ${cidrText(subnet)}, ${link.kind === 'direct' ? `on ${link.interface}` : `behind a relay, by way of ${link.via}`}`;
 }
 
-/** Returns each identifier of the machine in the order in which the server tries them, up to the one that a node is recognised by. */
+/** Lists the machine's identifiers in lookup order, up to the first match. */
 function identitySteps(
   registry: Registry,
-  { mac, clientId, uuid, circuitId, remoteId, relay }: DhcpQuestion,
+  { mac, clientId, uuid, circuitId, remoteId, relay }: DhcpQuery,
   by: IdentityKind | undefined,
-): readonly WhyStep[] {
+): readonly ExplanationStep[] {
   const port = { ...(circuitId === undefined ? {} : { circuitId }), ...(remoteId === undefined ? {} : { remoteId }) };
-  const tried: readonly (readonly [IdentityKind, string, Parameters<typeof recognise>[1]])[] = [
+  const tried: readonly (readonly [IdentityKind, string, Parameters<typeof identifyNode>[1]])[] = [
     ['mac', `MAC address ${mac}`, { mac }],
     ...(clientId === undefined ? [] : [['client-id', `client id ${clientId.toString('hex')}`, { clientId }] as const]),
     ...(uuid === undefined ? [] : [['uuid', `GUID ${uuid}`, { uuid }] as const]),
@@ -207,7 +201,7 @@ function identitySteps(
   ];
   const last = tried.findIndex(([kind]) => kind === by);
   return tried.slice(0, last === -1 ? undefined : last + 1).map(([, text, identifier]) => {
-    const node = recognise(registry, identifier)?.node;
+    const node = identifyNode(registry, identifier)?.node;
     return { about: 'identity', says: node === undefined ? `${text} is no node's` : `${text} is ${node.name}'s` };
   });
 }

@@ -1,28 +1,28 @@
-// Finds all versions of a file name in the layers of a node's root, and says why each is taken or not: `farm explain`.
+// Lists a name's versions in the layers of a node's root and why each is chosen or not, for `farm explain`.
 
 import { type Base, type BaseObject, basePath, firstOverlayId, firstPrivateId } from '../../tree/base.ts';
 import type { PrivateEntry } from '../../tree/private/private-names.ts';
 import type { PrivateState } from '../../tree/private/private-state.ts';
 import type { PrivateObject } from '../../tree/private/rows.ts';
-import { fitOf, isHiddenName, order, parseTaggedName, plainOf, type TagClient } from '../../tree/tags/tags.ts';
+import { rankTag, isHiddenName, tagPrecedence, parseTaggedName, plainOf, type TagClient } from '../../tree/tags/tags.ts';
 import type { DirectoryEntry, Kind, Name, ObjectId } from '../../tree/tree.ts';
 
 export type LayerName = 'private' | 'overlay' | 'image' | 'shared';
 
 /** One version of a name. */
-export interface WhyVersion {
+export interface ExplainedVersion {
   readonly layer: LayerName;
   /** The path in the layer, as it is stored there, tags included. */
   readonly stored: string;
-  /** The template or file of which a version in an overlay was made. */
+  /** Source template or file of an overlay version. */
   readonly from?: string | undefined;
-  /** `lost` if the version is for this node, but another one goes first; `other` if it is not for this node. */
+  /** `lost`: matches this node but is outranked. `other`: does not match. */
   readonly verdict: 'taken' | 'lost' | 'other';
   readonly says: string;
 }
 
-/** A file, directory or other object, as an answer shows it. */
-export interface WhyObject {
+/** A file system object as reported. */
+export interface ExplainedObject {
   readonly layer: LayerName;
   readonly stored: string;
   readonly from?: string | undefined;
@@ -37,9 +37,9 @@ export interface WhyObject {
   readonly at?: string | undefined;
 }
 
-/** An object on the way to a path, with a way to look into it. */
+/** An object reached during path resolution. */
 export interface LayerObject {
-  readonly object: WhyObject;
+  readonly object: ExplainedObject;
   /** The target of a symlink. */
   readonly target: string | undefined;
   /** Finds a name in a directory. */
@@ -47,7 +47,7 @@ export interface LayerObject {
 }
 
 export interface LayerLookup {
-  readonly versions: readonly WhyVersion[];
+  readonly versions: readonly ExplainedVersion[];
   readonly place: LayerObject | undefined;
   /** The reason why there is no object of this name. */
   readonly missing?: string;
@@ -63,16 +63,16 @@ export interface Layers {
   readonly contents: string;
 }
 
-/** Returns a name or path for people. Names of trees have one character for each byte. */
-export function shown(name: Name): string {
+/** Decodes a tree name (one character per byte) for display. */
+export function displayName(name: Name): string {
   return Buffer.from(name, 'latin1').toString();
 }
 
-export function rootPlace(layers: Layers): LayerObject {
-  return placeOf(layers, layers.base.root, '', '');
+export function rootLayerObject(layers: Layers): LayerObject {
+  return layerObjectOf(layers, layers.base.root, '', '');
 }
 
-function placeOf(layers: Layers, id: ObjectId, stored: string, seen: string): LayerObject {
+function layerObjectOf(layers: Layers, id: ObjectId, stored: string, seen: string): LayerObject {
   const { written, base } = layers;
   const own = written.objects.get(id);
   const below = id < firstPrivateId ? base.object(id) : undefined;
@@ -82,7 +82,7 @@ function placeOf(layers: Layers, id: ObjectId, stored: string, seen: string): La
   const layer = below === undefined || typeof own?.content === 'number' ? 'private' : layerOf(id);
   const from = below?.origin;
   const at = contentPath(layers, own, below);
-  const object = { layer, stored: shown(below === undefined ? seen : stored), kind, mode, uid, gid, size };
+  const object = { layer, stored: displayName(below === undefined ? seen : stored), kind, mode, uid, gid, size };
   return {
     object: { ...object, from, at },
     target,
@@ -100,15 +100,15 @@ function contentPath({ contents }: Layers, own: PrivateObject | undefined, below
 }
 
 /** Finds a name in the same order as the tree that serves the node: in the private tree first, then among the versions in overlays and image. */
-function findIn(layers: Layers, id: ObjectId, stored: string, seen: string, asked: Name): LayerLookup {
+function findIn(layers: Layers, id: ObjectId, stored: string, seen: string, requested: Name): LayerLookup {
   const { written, base, client } = layers;
   const directory = id < firstPrivateId ? base.object(id)?.directory : undefined;
   const below = (wanted: Name): DirectoryEntry | undefined => {
     const entry = directory?.resolve(wanted, client);
     return entry === undefined || written.dropped.has(entry.id) ? undefined : entry;
   };
-  const plain = plainOf(asked);
-  const name = plain !== undefined && below(plain) === below(asked) ? plain : asked;
+  const plain = plainOf(requested);
+  const name = plain !== undefined && below(plain) === below(requested) ? plain : requested;
   const own = written.names.get(id)?.get(name);
   const entry = own === undefined ? below(name) : undefined;
   const candidates = bestFirst([...new Set([plainOf(name) ?? name, name].flatMap((each) => directory?.tags.candidates(each) ?? []))], client);
@@ -120,10 +120,10 @@ function findIn(layers: Layers, id: ObjectId, stored: string, seen: string, aske
     ),
     ...candidates.flatMap((candidate) => hiddenByOverlay(layers, id, stored, candidate)),
   ];
-  if (own !== undefined && own !== 'whiteout') return { versions, place: placeOf(layers, own.id, storedPath(layers, own.id), join(seen, name)) };
-  if (entry !== undefined) return { versions, place: placeOf(layers, entry.id, join(stored, entry.name), join(seen, name)) };
+  if (own !== undefined && own !== 'whiteout') return { versions, place: layerObjectOf(layers, own.id, storedPath(layers, own.id), join(seen, name)) };
+  if (entry !== undefined) return { versions, place: layerObjectOf(layers, entry.id, join(stored, entry.name), join(seen, name)) };
   const isRemoved = own === 'whiteout' || candidates.some((candidate) => written.dropped.has(directory?.raw.get(candidate)?.id ?? 0));
-  return { versions, place: undefined, missing: isRemoved ? 'the node removed it' : whyMissing(asked, candidates) };
+  return { versions, place: undefined, missing: isRemoved ? 'the node removed it' : whyMissing(requested, candidates) };
 }
 
 /** Returns the stored path of an object that the node has renamed; empty for objects that the node made itself. */
@@ -132,10 +132,10 @@ function storedPath({ base }: Layers, id: ObjectId): string {
   return object === undefined ? '' : basePath(base, object);
 }
 
-function ownVersion(own: PrivateEntry | undefined, path: string): readonly WhyVersion[] {
+function ownVersion(own: PrivateEntry | undefined, path: string): readonly ExplainedVersion[] {
   if (own === undefined) return [];
   const verdict = own === 'whiteout' ? 'other' : 'taken';
-  return [{ layer: 'private', stored: shown(path), verdict, says: own === 'whiteout' ? 'the node removed this name' : 'the node made this name itself' }];
+  return [{ layer: 'private', stored: displayName(path), verdict, says: own === 'whiteout' ? 'the node removed this name' : 'the node made this name itself' }];
 }
 
 function version(
@@ -143,10 +143,10 @@ function version(
   entry: DirectoryEntry | undefined,
   stored: string,
   { isTaken, isOwn, isOnly }: { readonly isTaken: boolean; readonly isOwn: boolean; readonly isOnly: boolean },
-): WhyVersion {
+): ExplainedVersion {
   const id = entry?.id ?? 0;
   const from = base.object(id)?.origin;
-  const common = { layer: layerOf(id), stored: shown(stored), from };
+  const common = { layer: layerOf(id), stored: displayName(stored), from };
   const rank = rankText(entry?.name ?? '', client);
   if (rank === undefined) return { ...common, verdict: 'other', says: 'not for this node' };
   const isPlain = isOnly && !isHiddenName(entry?.name ?? '');
@@ -159,18 +159,18 @@ function version(
 export function bestFirst(candidates: readonly Name[], client: TagClient): readonly Name[] {
   const ranked = candidates.map((name) => {
     const tag = parseTaggedName(name)?.tag;
-    return { name, fits: tag === undefined ? { row: order.length, within: 0 } : (fitOf(tag, client) ?? { row: order.length + 1, within: 0 }) };
+    return { name, fits: tag === undefined ? { row: tagPrecedence.length, within: 0 } : (rankTag(tag, client) ?? { row: tagPrecedence.length + 1, within: 0 }) };
   });
   ranked.sort((a, b) => a.fits.row - b.fits.row || a.fits.within - b.fits.within || (a.name < b.name ? -1 : 1));
   return ranked.map(({ name }) => name);
 }
 
-/** Returns the rank of a stored name for a client, in words; undefined if the name is for others. */
+/** Describes a stored name's rank for a client; undefined if it does not match. */
 export function rankText(name: Name, client: TagClient): string | undefined {
   const tag = parseTaggedName(name)?.tag;
-  if (tag === undefined) return `rank ${order.length + 1}, the plain name`;
-  const fits = fitOf(tag, client);
-  const row = fits === undefined ? undefined : order[fits.row];
+  if (tag === undefined) return `rank ${tagPrecedence.length + 1}, the plain name`;
+  const fits = rankTag(tag, client);
+  const row = fits === undefined ? undefined : tagPrecedence[fits.row];
   return fits === undefined || row === undefined ? undefined : `rank ${fits.row + 1}, ${row.tag}: ${row.fits}`;
 }
 
@@ -181,17 +181,17 @@ function changed({ objects }: PrivateState, id: ObjectId): string {
 }
 
 /** Returns the image's file that an overlay hides by a file of the same name. */
-function hiddenByOverlay({ base, image }: Layers, id: ObjectId, stored: string, name: Name): readonly WhyVersion[] {
+function hiddenByOverlay({ base, image }: Layers, id: ObjectId, stored: string, name: Name): readonly ExplainedVersion[] {
   const below = image.object(id)?.directory?.raw.get(name);
   const above = base.object(id)?.directory?.raw.get(name);
   if (below === undefined || above === undefined || below.id === above.id) return [];
-  return [{ layer: 'image', stored: shown(join(stored, name)), verdict: 'lost', says: 'an overlay has a file of the same name' }];
+  return [{ layer: 'image', stored: displayName(join(stored, name)), verdict: 'lost', says: 'an overlay has a file of the same name' }];
 }
 
 /** Returns the reason why a name is missing, also in a shared tree. `candidates` are the stored versions of the name. */
-export function whyMissing(asked: Name, candidates: readonly Name[]): string {
-  if (isHiddenName(asked)) return 'a tagged name is never seen as it is stored: ask for the plain name';
-  if (candidates.includes(asked)) return 'ALWAYS hides the plain file, and the node has no version of its own';
+export function whyMissing(requested: Name, candidates: readonly Name[]): string {
+  if (isHiddenName(requested)) return 'a tagged name is never seen as it is stored: ask for the plain name';
+  if (candidates.includes(requested)) return 'ALWAYS hides the plain file, and the node has no version of its own';
   return candidates.length === 0 ? 'no layer has that name' : 'all versions are for other nodes, and there is no plain file';
 }
 

@@ -1,7 +1,7 @@
-// Answers `farm explain` for one node, from its image, overlays and private tree. A running server is not disturbed.
+// Implements `farm explain` from a node's image, overlays and private tree, without disturbing a running server.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { nearest } from '../../base/complaints.ts';
+import { didYouMean } from '../../base/validation-errors.ts';
 import { FarmError } from '../../base/errors.ts';
 import { PrivateState } from '../../tree/private/private-state.ts';
 import { lastVersion, readPrivateOver } from '../../tree/private/read-private.ts';
@@ -10,21 +10,21 @@ import { privateDirectory, sharedDirectory } from '../config/directory.ts';
 import { type Node, tagClient } from '../config/farm.ts';
 import { Images, type ImageVersion } from '../images/images.ts';
 import type { Published } from '../published/live.ts';
-import { type Layers, rootPlace } from './explain-layers.ts';
-import { type Crossing, explainPath, type PathWhy } from './explain-path.ts';
-import { sharedPlace } from './explain-shared.ts';
+import { type Layers, rootLayerObject } from './explain-layers.ts';
+import { type MountLookup, explainPath, type PathExplanation } from './explain-path.ts';
+import { sharedLayerObject } from './explain-shared.ts';
 
-export interface PathQuestion {
+export interface PathQuery {
   readonly node: string;
   readonly path: string;
   /** The user on the node who opens the path, for tags that name users; undefined for any other user. */
   readonly user?: TreeUser;
 }
 
-/** Directories on which systemd mounts file systems of the kernel and of the node's memory. */
+/** Where systemd mounts kernel and memory file systems. */
 const ownMounts = ['/proc', '/sys', '/dev', '/run', '/tmp'];
 
-const nothing = new PrivateState();
+const emptyPrivateState = new PrivateState();
 
 /** The root of one node as the server has it: image, overlays, and what the node wrote. */
 export interface NodeRoot {
@@ -36,7 +36,7 @@ export interface NodeRoot {
   readonly current: ImageVersion | undefined;
 }
 
-/** Reads the root of a node; `user` is the user there who looks at it. Throws `node.unknown`, `image.missing`, and errors of a damaged image or journal. */
+/** Loads a node's root as seen by `user`. Throws `node.unknown`, `image.missing`, and image or journal corruption errors. */
 export function nodeRoot(
   directory: string,
   { farm, byName, overlay }: Pick<Published, 'farm' | 'byName' | 'overlay'>,
@@ -46,7 +46,7 @@ export function nodeRoot(
   const node = byName.get(name);
   if (node === undefined) {
     const names = [...byName.keys()];
-    throw new FarmError('node.unknown', `there is no node ${name}${nearest(name, names)}`, 'farm status lists the nodes');
+    throw new FarmError('node.unknown', `there is no node ${name}${didYouMean(name, names)}`, 'farm status lists the nodes');
   }
   const images = new Images(directory, overlay);
   const home = privateDirectory(directory, node.name);
@@ -61,30 +61,30 @@ export function nodeRoot(
     throw new FarmError('image.missing', `image ${missing} of ${node.name} is not there`, `build it: farm image build ${node.profile.image}`);
   }
   const client = { ...tagClient(farm, node), ...(user === undefined ? {} : { user }) };
-  const written = inMemory ? nothing : readPrivateOver(home, base);
+  const written = inMemory ? emptyPrivateState : readPrivateOver(home, base);
   return { node, layers: { base, image, written, client, contents: join(home, 'content') }, version, booted, current };
 }
 
 /** Explains a path. Throws as `nodeRoot` does. */
-export function explainNode(directory: string, published: Published, question: PathQuestion): PathWhy {
-  const { node, layers, version, booted, current } = nodeRoot(directory, published, question.node, question.user);
+export function explainNode(directory: string, published: Published, query: PathQuery): PathExplanation {
+  const { node, layers, version, booted, current } = nodeRoot(directory, published, query.node, query.user);
   const { base, client } = layers;
-  const root = rootPlace(layers);
-  const crossing: Crossing = (path) => {
+  const root = rootLayerObject(layers);
+  const crossing: MountLookup = (path) => {
     const shared = node.profile.shared.find((each) => each.path === `/${path}`);
     if (shared === undefined) return undefined;
     const place = sharedDirectory(directory, shared.path);
     const says = 'shared by all nodes of the profile';
     if (!existsSync(place)) return { place: undefined, missing: 'it is shared, and made when the first node mounts it', says };
-    return { place: sharedPlace(Buffer.from(place).toString('latin1'), shared.tags ? client : undefined), says };
+    return { place: sharedLayerObject(Buffer.from(place).toString('latin1'), shared.tags ? client : undefined), says };
   };
-  const why = explainPath(root, Buffer.from(question.path).toString('latin1'), crossing);
-  const byUser = base.byUser && question.user === undefined;
+  const why = explainPath(root, Buffer.from(query.path).toString('latin1'), crossing);
+  const byUser = base.byUser && query.user === undefined;
   const mounted = ownMounts.filter((name) => why.components.some(({ path }) => path === name || path.startsWith(`${name}/`)));
-  return { node: node.name, path: question.path, image: version, ...why, notes: notesOf(node, { version, booted, current, byUser, mounted }) };
+  return { node: node.name, path: query.path, image: version, ...why, notes: notesOf(node, { version, booted, current, byUser, mounted }) };
 }
 
-interface Circumstances {
+interface NoteContext {
   readonly version: string;
   readonly booted: string | undefined;
   readonly current: string | undefined;
@@ -92,7 +92,7 @@ interface Circumstances {
   readonly mounted: readonly string[];
 }
 
-function notesOf({ profile }: Node, { version, booted, current, byUser, mounted }: Circumstances): readonly string[] {
+function notesOf({ profile }: Node, { version, booted, current, byUser, mounted }: NoteContext): readonly string[] {
   return [
     ...(profile.root === 'ram' ? ['its root is in memory: this is what it fetches when it boots, and what it writes is not here'] : []),
     ...(booted !== undefined && current !== undefined && current !== version ? [`it runs ${version}; its next boot is from ${current}`] : []),

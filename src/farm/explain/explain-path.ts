@@ -1,19 +1,19 @@
 // Follows a path through a node's root, symlinks included, and explains every component of it: `farm explain`. Pure.
 import type { Name } from '../../tree/tree.ts';
-import { join, type LayerLookup, type LayerObject, shown, type WhyObject, type WhyVersion } from './explain-layers.ts';
+import { join, type LayerLookup, type LayerObject, displayName, type ExplainedObject, type ExplainedVersion } from './explain-layers.ts';
 
-export interface WhyComponent {
+export interface ExplainedComponent {
   /** The path of this component on the node. */
   readonly path: string;
-  readonly versions: readonly WhyVersion[];
+  readonly versions: readonly ExplainedVersion[];
   /** The object; undefined if it does not exist. */
-  readonly object?: WhyObject;
+  readonly object?: ExplainedObject;
   /** The target of a symlink. */
   readonly target?: string;
   readonly says?: string | undefined;
 }
 
-export interface PathWhy {
+export interface PathExplanation {
   readonly node: string;
   readonly path: string;
   /** Name and version of the image: `debian-13/4f2a90cc1b7e`. */
@@ -21,55 +21,55 @@ export interface PathWhy {
   readonly verdict: 'found' | 'absent';
   /** The path without symlinks. */
   readonly leads?: string;
-  readonly object?: WhyObject;
+  readonly object?: ExplainedObject;
   /** The reason why the path is not found. */
   readonly missing?: string;
-  readonly components: readonly WhyComponent[];
-  /** Further facts that decide, and that the components do not show. */
+  readonly components: readonly ExplainedComponent[];
+  /** Relevant facts not shown by the components. */
   readonly notes: readonly string[];
 }
 
 /** Returns the tree that is mounted on a path of the node; undefined if none is. */
-export type Crossing = (path: string) => { readonly place: LayerObject | undefined; readonly missing?: string; readonly says: string } | undefined;
+export type MountLookup = (path: string) => { readonly place: LayerObject | undefined; readonly missing?: string; readonly says: string } | undefined;
 
 /** The most symlinks that Linux follows in one path: path_resolution(7). */
 const symlinkLimit = 40;
 
-interface Here {
+interface WalkPosition {
   readonly place: LayerObject;
   /** The path so far, without a leading slash. */
   readonly path: string;
 }
 
-type Walked = Omit<PathWhy, 'node' | 'path' | 'image' | 'notes'>;
+type Walked = Omit<PathExplanation, 'node' | 'path' | 'image' | 'notes'>;
 
 /** Follows `path`, which has one character for each byte. A relative path begins at the root. */
-export function explainPath(root: LayerObject, path: string, crossing: Crossing = () => undefined): Walked {
-  const walk = new Walk(root, path, crossing);
+export function explainPath(root: LayerObject, path: string, mountAt: MountLookup = () => undefined): Walked {
+  const walk = new Walk(root, path, mountAt);
   while (!walk.isDone) {
     const missing = walk.step();
     if (missing !== undefined) return { verdict: 'absent', missing, components: walk.components };
   }
   const { here, components } = walk;
-  return { verdict: 'found', leads: `/${shown(here.path)}`, object: here.place.object, components };
+  return { verdict: 'found', leads: `/${displayName(here.path)}`, object: here.place.object, components };
 }
 
 class Walk {
-  readonly components: WhyComponent[] = [];
-  private readonly root: Here;
-  private readonly crossing: Crossing;
+  readonly components: ExplainedComponent[] = [];
+  private readonly root: WalkPosition;
+  private readonly mountAt: MountLookup;
   private readonly left: Name[];
   /** The directories from the root to the present one, without the root. */
-  private trail: readonly Here[] = [];
+  private trail: readonly WalkPosition[] = [];
   private links = 0;
 
-  constructor(root: LayerObject, path: string, crossing: Crossing) {
+  constructor(root: LayerObject, path: string, mountAt: MountLookup) {
     this.root = { place: root, path: '' };
-    this.crossing = crossing;
+    this.mountAt = mountAt;
     this.left = names(path);
   }
 
-  get here(): Here {
+  get here(): WalkPosition {
     return this.trail.at(-1) ?? this.root;
   }
 
@@ -82,15 +82,15 @@ class Walk {
     const [name] = this.left.splice(0, 1);
     if (name === undefined) return undefined;
     const { place, path } = this.here;
-    if (place.object.kind !== 'directory') return `/${shown(path)} is no directory but a ${place.object.kind}`;
+    if (place.object.kind !== 'directory') return `/${displayName(path)} is no directory but a ${place.object.kind}`;
     if (name === '..') {
       this.trail = this.trail.slice(0, -1);
       return undefined;
     }
     const at = join(path, name);
-    const crossed = this.crossing(at);
+    const crossed = this.mountAt(at);
     const found: LayerLookup & { readonly says?: string } = crossed === undefined ? place.find(name) : { versions: [], ...crossed };
-    const component = { path: `/${shown(at)}`, versions: found.versions, says: found.says };
+    const component = { path: `/${displayName(at)}`, versions: found.versions, says: found.says };
     if (found.place === undefined) {
       this.components.push(component);
       return `${component.path}: ${found.missing ?? 'it is not there'}`;
@@ -98,9 +98,9 @@ class Walk {
     return this.enter(found.place, at, component);
   }
 
-  private enter(place: LayerObject, path: string, component: WhyComponent): string | undefined {
+  private enter(place: LayerObject, path: string, component: ExplainedComponent): string | undefined {
     const { object, target } = place;
-    this.components.push({ ...component, object, ...(target === undefined ? {} : { target: shown(target) }) });
+    this.components.push({ ...component, object, ...(target === undefined ? {} : { target: displayName(target) }) });
     if (target === undefined) {
       this.trail = [...this.trail, { place, path }];
       return undefined;

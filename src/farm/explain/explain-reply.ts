@@ -1,15 +1,15 @@
-// Lists what an answer of the DHCP rules holds: options with their keys in farm.yaml, and boot files.
+// Lists a DHCP reply's options, with their farm.yaml keys, and its boot files.
 import { ipv4FromBytes } from '../../base/addresses.ts';
-import type { DhcpAnswer } from '../../dhcp/answer.ts';
+import type { DhcpDecision } from '../../dhcp/answer.ts';
 import type { DiscoveringFirmware, DiscoveringLoader } from '../../dhcp/discover.ts';
-import { firmwareFault } from '../../dhcp/firmware-options.ts';
+import { uefiRejectionReason } from '../../dhcp/firmware-options.ts';
 import { knownOption, optionName, optionType } from '../../dhcp/known-options.ts';
 import { option } from '../../dhcp/options.ts';
-import type { CustomOption } from '../../dhcp/questions.ts';
+import type { CustomOption } from '../../dhcp/callbacks.ts';
 import type { Farm, FarmOption, Network, Node } from '../config/farm.ts';
 import { bytesText } from '../config/identifiers.ts';
 
-export interface WhyOption {
+export interface ExplainedOption {
   readonly code: number;
   readonly name: string;
   readonly value: string;
@@ -17,13 +17,13 @@ export interface WhyOption {
   readonly from: string;
   /** True if the option goes even to clients that do not ask for it. */
   readonly always: boolean;
-  /** Reason why the answer does not hold the option although farm.yaml has it; absent if the answer holds it. */
+  /** Why a configured option is omitted from the reply. */
   readonly missing?: string;
-  /** Reason why UEFI firmware would drop a reply with this option; replies to UEFI firmware go without it then. */
+  /** Why UEFI firmware would drop a reply with this option, which is therefore withheld from it. */
   readonly notForUefi?: string | undefined;
 }
 
-export interface WhyBoot {
+export interface ExplainedBootFile {
   readonly client: string;
   /** Path or URL of the boot file; absent if there is nothing to boot. */
   readonly file?: string;
@@ -41,8 +41,8 @@ function derivedOptions({ name }: Network, node: Node | undefined): ReadonlyMap<
   ]);
 }
 
-/** Returns the options of an answer that come from farm.yaml, in the order of their codes; none if there is no answer. */
-export function optionRows(farm: Farm, network: Network, node: Node | undefined, reply: DhcpAnswer): readonly WhyOption[] {
+/** Returns a reply's configured options, sorted by code. */
+export function optionRows(farm: Farm, network: Network, node: Node | undefined, reply: DhcpDecision): readonly ExplainedOption[] {
   if (reply.kind === 'silence') return [];
   const written = reply.exchange.host?.options ?? [];
   const derived = derivedOptions(network, node);
@@ -56,14 +56,14 @@ export function optionRows(farm: Farm, network: Network, node: Node | undefined,
       if (value === undefined) return [];
       const origin = custom === undefined ? undefined : originOf(custom, farm, network, node);
       const from = origin?.key ?? derived.get(code) ?? '';
-      const fault = firmwareFault(code, value);
+      const problem = uefiRejectionReason(code, value);
       const row = {
         code,
         name: optionLabel(code, origin?.name),
         value: valueText(code, value),
         from,
         always: custom?.always ?? false,
-        notForUefi: fault,
+        notForUefi: problem,
       };
       if (sent !== undefined) return [row];
       const isTooLong = reply.exchange.omitted?.includes(code) === true;
@@ -71,7 +71,7 @@ export function optionRows(farm: Farm, network: Network, node: Node | undefined,
     });
 }
 
-/** Returns the key in farm.yaml of an option that the answer was made with. The rules keep the objects that farm.yaml was read into. */
+/** Finds an option's farm.yaml key by object identity. */
 function originOf(custom: CustomOption, farm: Farm, network: Network, node: Node | undefined): { readonly key: string; readonly name: string } | undefined {
   const scopes: readonly (readonly [string, readonly FarmOption[]])[] = [
     ['', farm.options],
@@ -90,7 +90,7 @@ function originOf(custom: CustomOption, farm: Farm, network: Network, node: Node
   return undefined;
 }
 
-/** Returns the name of an option; an option without a name of its own is called as in farm.yaml. */
+/** Returns an option's standard name, or else its name in farm.yaml. */
 function optionLabel(code: number, name = ''): string {
   return name !== '' && knownOption(code) === undefined && !/^\d+$/.test(name) ? `${name}(${code})` : optionName(code);
 }
@@ -130,9 +130,9 @@ export function bootKinds(firmware: DiscoveringFirmware | undefined): readonly B
   return known.length > 0 ? known : [{ client: firmware, firmware, loader: 'rom' }];
 }
 
-/** Returns the boot file that each kind of client was answered, or the reason why it got none. If all answers are the same, one row does for all. */
-export function bootRows(answers: readonly { readonly client: string; readonly answer: DhcpAnswer }[], isUnbuilt: boolean): readonly WhyBoot[] {
-  const rows = answers.map(({ client, answer }): WhyBoot => {
+/** Returns each client type's boot file or refusal reason, as one row if all are equal. */
+export function bootRows(answers: readonly { readonly client: string; readonly answer: DhcpDecision }[], isUnbuilt: boolean): readonly ExplainedBootFile[] {
+  const rows = answers.map(({ client, answer }): ExplainedBootFile => {
     const { file, detail = 'nothing to boot' } = answer.exchange;
     if (answer.kind === 'silence' || file === undefined) return { client, how: isUnbuilt ? `${detail} (farm image build)` : detail };
     return { client, file, how: /^https?:/.test(file) ? 'by HTTP' : `by TFTP from ${answer.packet.siaddr}` };

@@ -1,22 +1,22 @@
-// Looks into the directory of a shared path, with tagged names resolved for one client: `farm explain`.
+// Resolves names and tags in a shared path for one client, for `farm explain`.
 import { lstatSync, readdirSync, readlinkSync, type Stats } from 'node:fs';
 import { TagIndex } from '../../tree/tags/tag-index.ts';
 import type { TagClient } from '../../tree/tags/tags.ts';
 import type { Kind, Name } from '../../tree/tree.ts';
-import { bestFirst, join, type LayerLookup, type LayerObject, rankText, shown, whyMissing } from './explain-layers.ts';
+import { bestFirst, join, type LayerLookup, type LayerObject, rankText, displayName, whyMissing } from './explain-layers.ts';
 
 /** Returns the root of a shared tree. `directory` has one character for each byte. Without `client` names with tags are ordinary names. Throws errors of the file system. */
-export function sharedPlace(directory: string, client: TagClient | undefined): LayerObject {
-  return placeOf(directory, '', client);
+export function sharedLayerObject(directory: string, client: TagClient | undefined): LayerObject {
+  return layerObjectOf(directory, '', client);
 }
 
-function placeOf(directory: string, stored: string, client: TagClient | undefined): LayerObject {
+function layerObjectOf(directory: string, stored: string, client: TagClient | undefined): LayerObject {
   const path = Buffer.from(join(directory, stored), 'latin1');
   const stat = lstatSync(path);
   const kind = kindOf(stat);
   const { uid, gid, size, mode } = stat;
   return {
-    object: { layer: 'shared', stored: shown(stored), kind, mode: mode & 0o7777, uid, gid, size, ...(kind === 'file' ? { at: path.toString() } : {}) },
+    object: { layer: 'shared', stored: displayName(stored), kind, mode: mode & 0o7777, uid, gid, size, ...(kind === 'file' ? { at: path.toString() } : {}) },
     target: kind === 'symlink' ? readlinkSync(path, 'latin1') : undefined,
     find: (name) => findIn(directory, stored, name, client),
   };
@@ -29,7 +29,7 @@ function findIn(directory: string, stored: string, name: Name, client: TagClient
   const taken = index.stored(name, client);
   const candidates = bestFirst(index.candidates(name), client);
   const versions = candidates.map((candidate) => {
-    const common = { layer: 'shared' as const, stored: shown(join(stored, candidate)) };
+    const common = { layer: 'shared' as const, stored: displayName(join(stored, candidate)) };
     const rank = rankText(candidate, client);
     if (rank === undefined) return { ...common, verdict: 'other' as const, says: 'not for this node' };
     return candidate === taken
@@ -37,14 +37,14 @@ function findIn(directory: string, stored: string, name: Name, client: TagClient
       : { ...common, verdict: 'lost' as const, says: `${rank}; another goes first` };
   });
   if (taken === undefined) return { versions, place: undefined, missing: whyMissing(name, candidates) };
-  return { versions, place: placeOf(directory, join(stored, taken), client) };
+  return { versions, place: layerObjectOf(directory, join(stored, taken), client) };
 }
 
 function plainName(directory: string, stored: string, name: Name): LayerLookup {
   const path = join(stored, name);
-  const isThere = readdirSync(Buffer.from(join(directory, stored), 'latin1'), 'latin1').includes(name);
-  if (!isThere) return { versions: [], place: undefined, missing: whyMissing(name, []) };
-  return { versions: [{ layer: 'shared', stored: shown(path), verdict: 'taken', says: 'the only one' }], place: placeOf(directory, path, undefined) };
+  const exists = readdirSync(Buffer.from(join(directory, stored), 'latin1'), 'latin1').includes(name);
+  if (!exists) return { versions: [], place: undefined, missing: whyMissing(name, []) };
+  return { versions: [{ layer: 'shared', stored: displayName(path), verdict: 'taken', says: 'the only one' }], place: layerObjectOf(directory, path, undefined) };
 }
 
 function kindOf(stat: Stats): Kind {

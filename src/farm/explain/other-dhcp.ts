@@ -3,19 +3,18 @@ import { randomBytes } from 'node:crypto';
 import type { Ipv4 } from '../../base/addresses.ts';
 import { ipv4, ipv4FromNumber, macBytes } from '../../base/addresses.ts';
 import { WireError } from '../../base/errors.ts';
-import { type FilterInstruction, openFrames } from '../../base/network/ethernet-frames.ts';
+import { type FilterInstruction, openFrameSocket } from '../../base/network/ethernet-frames.ts';
 import { encodeUdpFrame } from '../../dhcp/frame.ts';
 import { dhcpMessageTypes, option } from '../../dhcp/options.ts';
 import { broadcastFlag, type DhcpPacket, decodePacket, encodePacket } from '../../dhcp/packet.ts';
 import type { DhcpProbe } from './doctor.ts';
 
-/** Milliseconds to wait for offers. Servers check first if an address is in use: ISC's for a second, Windows' for up to two. */
-const offerPatience = 3000;
-/** Milliseconds after which the DISCOVER is sent again: datagrams get lost. */
-const repeatInterval = 1000;
+/** Servers probe an address before offering it: ISC for one second, Windows for up to two. */
+const offerTimeoutMs = 3000;
+const retransmitMs = 1000;
 
 const etherTypeIpv4 = 0x0800;
-const everybody = Buffer.alloc(6, 0xff);
+const broadcastMac = Buffer.alloc(6, 0xff);
 const clientPort = 68;
 const serverPort = 67;
 /** Bytes before the DHCP message: Ethernet 14, IPv4 20 without options, UDP 8. */
@@ -33,13 +32,13 @@ const offersOnly: readonly FilterInstruction[] = [
 ];
 
 /** Returns the addresses of all servers that made an offer within three seconds, this farm's included. No lease is taken. */
-export async function probeDhcp(card: string): Promise<DhcpProbe> {
+export async function probeDhcp(nic: string): Promise<DhcpProbe> {
   const servers = new Set<Ipv4>();
   const xid = randomBytes(4).readUInt32BE(0);
-  const hardware = Buffer.concat([Buffer.of(0x02), randomBytes(5)]); // a locally administered address, which no card has
+  const hardware = Buffer.concat([Buffer.of(0x02), randomBytes(5)]); // locally administered, so no real NIC has it
   let lost: string | undefined;
-  const door = openFrames({
-    interface: card,
+  const frameSocket = openFrameSocket({
+    interface: nic,
     etherType: etherTypeIpv4,
     filter: offersOnly,
     groups: [],
@@ -53,16 +52,16 @@ export async function probeDhcp(card: string): Promise<DhcpProbe> {
     },
   });
   try {
-    await door.tried;
-    if (door.address === undefined) return { kind: 'unheard', why: lost ?? `${card} could not be opened` };
-    const frame = discoverFrame(xid, hardware, macBytes(door.address));
-    door.send(frame);
-    await new Promise((resolve) => setTimeout(resolve, repeatInterval));
-    door.send(frame);
-    await new Promise((resolve) => setTimeout(resolve, offerPatience - repeatInterval));
+    await frameSocket.tried;
+    if (frameSocket.address === undefined) return { kind: 'unheard', why: lost ?? `${nic} could not be opened` };
+    const frame = discoverFrame(xid, hardware, macBytes(frameSocket.address));
+    frameSocket.send(frame);
+    await new Promise((resolve) => setTimeout(resolve, retransmitMs));
+    frameSocket.send(frame);
+    await new Promise((resolve) => setTimeout(resolve, offerTimeoutMs - retransmitMs));
     return { kind: 'heard', servers: [...servers] };
   } finally {
-    await door.close();
+    await frameSocket.close();
   }
 }
 
@@ -91,7 +90,7 @@ function discoverFrame(xid: number, hardware: Buffer, from: Buffer): Buffer {
   };
   const payload = encodePacket(packet);
   return encodeUdpFrame({
-    toHardware: everybody,
+    toHardware: broadcastMac,
     fromHardware: from,
     source: zero,
     destination: ipv4('255.255.255.255'),
@@ -111,7 +110,7 @@ function readOffer(frame: Buffer): DhcpPacket | undefined {
   }
 }
 
-/** Returns the server's address from option 54, or else the sender's address, which is all that BOOTP servers tell. */
+/** Returns option 54, or the source address for BOOTP servers. */
 function serverOf(packet: DhcpPacket, frame: Buffer): Ipv4 {
   const identifier = packet.options.get(option.serverIdentifier);
   return ipv4FromNumber(identifier?.length === 4 ? identifier.readUInt32BE(0) : frame.readUInt32BE(addressAt));

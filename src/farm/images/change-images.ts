@@ -2,23 +2,20 @@
 import { existsSync, renameSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
-import { syncDirectory } from '../../base/journal.ts';
+import { syncDirectory } from '../../base/journal/journal.ts';
 import { run } from '../../base/processes.ts';
 import { makeCurrent, openBuildDirectory, publish, removeTree } from '../../image/publish.ts';
 import { imagesDirectory } from '../config/directory.ts';
-import { type ImageUses, nodeReasons, type Sorted, sortOut, usesOf } from './image-uses.ts';
+import { type ImageUses, nodeReasons, type VersionRetention, planRetention, usesOf } from './image-uses.ts';
 import { findImage, findVersion, manifestOf, newImageName, type StoredVersion } from './stored-images.ts';
 
-/**
- * Runs `change` with the image's build directory, and removes that directory with everything that was moved into it. No build can run meanwhile. Every change is a
- * rename(2): a running server goes on with the versions that its nodes have booted. Throws `image.busy`.
- */
-function changing<Result>(directory: string, change: (aside: string) => Result): Result {
-  const aside = openBuildDirectory(directory);
+/** Runs `change` holding the image's build directory, which excludes builds and is deleted afterwards. Changes use rename(2), so a running server keeps serving booted versions. Throws `image.busy`. */
+function withImageLock<Result>(directory: string, change: (trashDirectory: string) => Result): Result {
+  const trashDirectory = openBuildDirectory(directory);
   try {
-    return change(aside);
+    return change(trashDirectory);
   } finally {
-    removeTree(aside);
+    removeTree(trashDirectory);
   }
 }
 
@@ -29,7 +26,7 @@ export function useVersion(farm: string, reference: string): { readonly version:
     throw new FarmError('image.version', `${reference} names no version`, `say which: farm image use ${name}/VERSION; farm image list ${name} shows them`);
   }
   findVersion(farm, reference);
-  return changing(directory, () => {
+  return withImageLock(directory, () => {
     // The version is looked up again, because another command may have removed it in between.
     const version = findVersion(farm, reference);
     manifestOf(version);
@@ -47,33 +44,33 @@ export function rollBack(farm: string, name: string): { readonly version: Stored
   throw new FarmError('image.previous', `no earlier version of image ${name} is known`, hint);
 }
 
-/** Removes the versions that nobody needs, and the leftovers of interrupted builds. Returns for each version if it was removed, and why not. Throws `image.busy`. */
-export function collectGarbage(farm: string, name: string, uses: ImageUses, keep: number): readonly Sorted[] {
-  return changing(findImage(farm, name).directory, (aside) => {
-    const sorted = sortOut(findImage(farm, name), uses, keep);
-    for (const { version, why } of sorted) if (why.length === 0) moveAside(farm, name, version, aside);
+/** Removes unused versions and leftovers of interrupted builds. Returns each version's retention reasons. Throws `image.busy`. */
+export function collectGarbage(farm: string, name: string, uses: ImageUses, keep: number): readonly VersionRetention[] {
+  return withImageLock(findImage(farm, name).directory, (trashDirectory) => {
+    const sorted = planRetention(findImage(farm, name), uses, keep);
+    for (const { version, why } of sorted) if (why.length === 0) moveToTrash(farm, name, version, trashDirectory);
     return sorted;
   });
 }
 
-/** Moves a version away by one rename, so that it is gone at once. After a crash the rest is cleaned up like that of a build. */
-function moveAside(farm: string, name: string, version: string, aside: string): void {
+/** Removes a version atomically. After a crash it is cleaned up like an interrupted build. */
+function moveToTrash(farm: string, name: string, version: string, trashDirectory: string): void {
   const directory = join(imagesDirectory(farm), name);
-  renameSync(join(directory, version), join(aside, version));
+  renameSync(join(directory, version), join(trashDirectory, version));
   syncDirectory(directory);
 }
 
 /** Removes a version that is not the current one. Throws `image.used` if nodes need it and `force` is false. */
 export function removeVersion(farm: string, reference: string, uses: ImageUses, force: boolean): StoredVersion {
   const { image } = findVersion(farm, reference);
-  return changing(join(imagesDirectory(farm), image), (aside) => {
+  return withImageLock(join(imagesDirectory(farm), image), (trashDirectory) => {
     const found = findVersion(farm, reference);
     const { version } = found;
     if (findImage(farm, image).current === version) {
       throw new FarmError('image.used', `${version} is the current version of image ${image}`, `make another current first: farm image use ${image}/VERSION`);
     }
-    refuseNodes([`${image}/${version}`], uses, force);
-    moveAside(farm, image, version, aside);
+    assertUnusedByNodes([`${image}/${version}`], uses, force);
+    moveToTrash(farm, image, version, trashDirectory);
     return found;
   });
 }
@@ -81,16 +78,16 @@ export function removeVersion(farm: string, reference: string, uses: ImageUses, 
 /** Removes an image with all versions. Throws `image.used` if a profile names it, or if nodes need it and `force` is false. */
 export function removeImage(farm: string, name: string, profiles: readonly string[], uses: ImageUses, force: boolean): void {
   const { directory } = findImage(farm, name);
-  refuseProfiles(name, profiles, 'remove');
-  changing(directory, (aside) => {
+  assertUnusedByProfiles(name, profiles, 'remove');
+  withImageLock(directory, (trashDirectory) => {
     const versions = findImage(farm, name).versions.map(({ version }) => version);
-    refuseNodes(
+    assertUnusedByNodes(
       versions.map((version) => `${name}/${version}`),
       uses,
       force,
     );
     for (const link of ['current', 'previous']) rmSync(join(directory, link), { force: true });
-    for (const version of versions) moveAside(farm, name, version, aside);
+    for (const version of versions) moveToTrash(farm, name, version, trashDirectory);
   });
   try {
     rmdirSync(directory);
@@ -104,13 +101,13 @@ export function removeImage(farm: string, name: string, profiles: readonly strin
 export function renameImage(farm: string, from: string, to: string, profiles: readonly string[], uses: ImageUses, force: boolean): void {
   const { directory, versions } = findImage(farm, from);
   const target = join(imagesDirectory(farm), newImageName(to));
-  refuseProfiles(from, profiles, 'rename');
-  refuseNodes(
+  assertUnusedByProfiles(from, profiles, 'rename');
+  assertUnusedByNodes(
     versions.map(({ version }) => `${from}/${version}`),
     uses,
     force,
   );
-  const aside = openBuildDirectory(directory);
+  const trashDirectory = openBuildDirectory(directory);
   let moved = directory;
   try {
     if (existsSync(target)) throw new FarmError('image.exists', `there is an image ${to} already`, 'take another name');
@@ -118,14 +115,11 @@ export function renameImage(farm: string, from: string, to: string, profiles: re
     moved = target;
     syncDirectory(imagesDirectory(farm));
   } finally {
-    removeTree(join(moved, aside.slice(directory.length + 1)));
+    removeTree(join(moved, trashDirectory.slice(directory.length + 1)));
   }
 }
 
-/**
- * Makes a version, by default the current one, the current version of another image, which may exist already. The copy takes no space: its files are hard
- * links, because no version ever changes.
- */
+/** Hard-links a version (default: current) into another, possibly existing, image and makes it current there. */
 export async function copyVersion(farm: string, reference: string, to: string): Promise<StoredVersion> {
   const from = findVersion(farm, reference);
   manifestOf(from);
@@ -150,13 +144,13 @@ export async function copyVersion(farm: string, reference: string, to: string): 
   return findVersion(farm, `${to}/${from.version}`);
 }
 
-function refuseProfiles(name: string, profiles: readonly string[], verb: string): void {
+function assertUnusedByProfiles(name: string, profiles: readonly string[], verb: string): void {
   if (profiles.length === 0) return;
   const hint = `give ${profiles.length === 1 ? 'it' : 'them'} another image in farm.yaml first${verb === 'rename' ? `, such as a copy: farm image copy ${name} NEW` : ''}`;
   throw new FarmError('image.used', `image ${name} is that of profile ${profiles.join(', ')}: nodes that boot would not find it`, hint);
 }
 
-function refuseNodes(versions: readonly string[], uses: ImageUses, force: boolean): void {
+function assertUnusedByNodes(versions: readonly string[], uses: ImageUses, force: boolean): void {
   if (force) return;
   for (const version of versions) {
     const reasons = nodeReasons(usesOf(uses, version));

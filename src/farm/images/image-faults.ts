@@ -1,12 +1,12 @@
-// Finds images that nodes cannot boot, and files of the overlays that have no place in an image. `farm image verify` reads the contents, too.
+// Finds unbootable images and overlay files that conflict with an image. `farm image verify` also checks contents.
 import { createHash } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
-import { type DamagedImage, readManifest } from '../../image/built.ts';
+import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { type DamagedImage, readManifest } from '../../image/manifest.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import { imagesDirectory } from '../config/directory.ts';
-import type { OverlayFault } from '../published/farm-overlay.ts';
+import type { OverlayProblem } from '../published/farm-overlay.ts';
 import { Images, type ImageVersion } from './images.ts';
 
 export interface ImageCheck {
@@ -16,16 +16,16 @@ export interface ImageCheck {
   readonly overlay: readonly OverlayFile[];
 }
 
-export interface ImageFaults {
+export interface ImageProblems {
   readonly damaged: readonly DamagedImage[];
-  readonly misplaced: readonly OverlayFault[];
+  readonly misplaced: readonly OverlayProblem[];
 }
 
-/** Checks the current version of each image. An image that was never built has no fault. */
-export function imageFaults({ directory, names, overlay }: ImageCheck): ImageFaults {
+/** Checks each image's current version, skipping unbuilt images. */
+export function imageFaults({ directory, names, overlay }: ImageCheck): ImageProblems {
   const images = new Images(directory, overlay);
   const damaged: DamagedImage[] = [];
-  const misplaced = new Map<string, OverlayFault>();
+  const misplaced = new Map<string, OverlayProblem>();
   for (const image of names) {
     try {
       const version = images.current(image);
@@ -39,13 +39,13 @@ export function imageFaults({ directory, names, overlay }: ImageCheck): ImageFau
       }
     } catch (error) {
       if (systemCode(error) === undefined) throw error;
-      damaged.push({ image, error: sentence(error), hint: `build or import it again (farm image build ${image}), or go back: farm image rollback ${image}` });
+      damaged.push({ image, error: errorMessage(error), hint: `build or import it again (farm image build ${image}), or go back: farm image rollback ${image}` });
     }
   }
   return { damaged, misplaced: [...misplaced.values()] };
 }
 
-/** Throws `image.damaged` unless all files of the manifest have their size, and the list of the root's files its checksum. */
+/** Checks file sizes and the root.mtree checksum against the manifest. Throws `image.damaged`. */
 function checkFiles(directory: string, version: ImageVersion): void {
   const damage = (what: string) => new FarmError('image.damaged', `image ${version} is damaged: ${what}`);
   const manifest = readManifest(directory);

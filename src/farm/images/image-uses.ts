@@ -1,4 +1,4 @@
-// Rules that find the image versions that nodes and profiles need, and those that can be removed. Pure.
+// Determines which image versions are in use and which can be removed. Pure.
 import type { Farm } from '../config/farm.ts';
 import { foldNames } from '../config/host-range.ts';
 import type { NodeStatus } from '../machines/status.ts';
@@ -7,18 +7,18 @@ import type { StoredImage } from './stored-images.ts';
 
 /** Names of the nodes that need one version. */
 export interface VersionUses {
-  /** Nodes that run from this version. Nodes with their root in memory are not among them, because they do not need the version any more. */
+  /** Excludes RAM-root nodes, which no longer need the version. */
   readonly running: readonly string[];
-  /** Nodes that are off, or have left the farm, and whose private files were written over this version. */
+  /** Powered-off or removed nodes whose private trees are based on this version. */
   readonly written: readonly string[];
 }
 
 export type ImageUses = ReadonlyMap<ImageVersion, VersionUses>;
 
-const nobody: VersionUses = { running: [], written: [] };
+const noUses: VersionUses = { running: [], written: [] };
 
 export function usesOf(uses: ImageUses, version: ImageVersion): VersionUses {
-  return uses.get(version) ?? nobody;
+  return uses.get(version) ?? noUses;
 }
 
 /** Returns the nodes that need each version. `recorded` has the version over which each node's private tree was last opened. */
@@ -38,12 +38,11 @@ export function bootsNext(farm: Pick<Farm, 'nodes'>, image: string): readonly st
   return farm.nodes.filter(({ profile }) => profile.image === image).map(({ name }) => name);
 }
 
-/** Returns the names of the profiles that have this image. */
-export function namedBy(farm: Pick<Farm, 'profiles'>, image: string): readonly string[] {
+export function profilesUsingImage(farm: Pick<Farm, 'profiles'>, image: string): readonly string[] {
   return farm.profiles.filter((profile) => profile.image === image).map(({ name }) => name);
 }
 
-/** Returns the reasons why nodes need a version, in words; none if no node needs it. */
+/** Describes why nodes need a version; empty if unused. */
 export function nodeReasons({ running, written }: VersionUses): readonly string[] {
   return [
     ...(running.length === 0 ? [] : [`${foldNames(running)} ${running.length === 1 ? 'runs' : 'run'} from it`]),
@@ -51,14 +50,14 @@ export function nodeReasons({ running, written }: VersionUses): readonly string[
   ];
 }
 
-export interface Sorted {
+export interface VersionRetention {
   readonly version: string;
-  /** Reasons for which the version stays. Without a reason it can be removed. */
+  /** Reasons to keep the version; empty if removable. */
   readonly why: readonly string[];
 }
 
-/** Returns for each version of an image the reasons for which it stays. The newest `keep` versions stay in any case. */
-export function sortOut(image: Pick<StoredImage, 'name' | 'versions' | 'current' | 'previous'>, uses: ImageUses, keep: number): readonly Sorted[] {
+/** Returns each version's retention reasons. The newest `keep` are always kept. */
+export function planRetention(image: Pick<StoredImage, 'name' | 'versions' | 'current' | 'previous'>, uses: ImageUses, keep: number): readonly VersionRetention[] {
   return image.versions.map(({ version }, position) => ({
     version,
     why: [

@@ -2,9 +2,9 @@
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
-import { atOnce, inTurns, type Steps } from '../../base/steps.ts';
-import { plainPrograms, snapshotName, snapshotPath } from '../../image/agent-snapshot.ts';
-import { squashfsFile } from '../../image/built.ts';
+import { runToCompletion, runCooperatively, type Steps } from '../../base/steps.ts';
+import { agentScripts, snapshotName, snapshotPath } from '../../image/agent-snapshot.ts';
+import { squashfsFile } from '../../image/manifest.ts';
 import { parseMtree } from '../../image/formats/mtree.ts';
 import { fileBody } from '../../overlay/sources.ts';
 import type { Base } from '../../tree/base.ts';
@@ -18,8 +18,8 @@ import { manifestOf, storedVersion } from './stored-images.ts';
 /** Name and version of an image in one text, `debian-13/4f2a90cc1b7e`: private trees record it, and nodes mount it. */
 export type ImageVersion = string;
 
-/** Texts that name a version, and cannot lead out of the directory of images. */
-const versionShape = /^[a-z0-9][a-z0-9._-]*\/[0-9a-f]{12}$/;
+/** Also prevents path traversal. */
+const versionPattern = /^[a-z0-9][a-z0-9._-]*\/[0-9a-f]{12}$/;
 
 /** The file that holds an image's whole root, for nodes that have it in memory. */
 export interface PackedRoot {
@@ -54,7 +54,7 @@ export class Images {
   packedRoot(version: ImageVersion): PackedRoot | undefined {
     const known = this.packed.get(version);
     if (known !== undefined) return known.root;
-    if (!versionShape.test(version)) return undefined;
+    if (!versionPattern.test(version)) return undefined;
     const [image = '', id = ''] = version.split('/');
     const content = manifestOf(storedVersion(image, id, join(this.directory, version))).contents[squashfsFile];
     const root = content === undefined ? undefined : { file: squashfsFile, sha256: content.sha256, bytes: content.size };
@@ -62,17 +62,17 @@ export class Images {
     return root;
   }
 
-  /** Takes other overlays, for all trees that are asked for from now on. */
+  /** Replaces the overlays for subsequent lookups. */
   replaceOverlay(overlay: readonly OverlayFile[]): void {
     if (overlay === this.overlay) return;
     this.overlay = overlay;
     this.grafted.clear();
   }
 
-  /** Lays other overlays over the versions that are in use, while clients are answered with the present ones, and then takes them. */
+  /** Applies new overlays to the versions in use while still serving the old ones, then switches. */
   async prepareOverlay(overlay: readonly OverlayFile[]): Promise<void> {
     const grafted = new Map<ImageVersion, Grafted>();
-    for (const [version, image] of this.loaded) if (this.grafted.has(version)) grafted.set(version, await inTurns(this.grafting(image, overlay)));
+    for (const [version, image] of this.loaded) if (this.grafted.has(version)) grafted.set(version, await runCooperatively(this.grafting(image, overlay)));
     this.overlay = overlay;
     this.grafted = grafted;
   }
@@ -83,7 +83,7 @@ export class Images {
     if (known !== undefined) return known;
     const image = this.load(version);
     if (image === undefined) return undefined;
-    const base = atOnce(this.grafting(image, this.overlay));
+    const base = runToCompletion(this.grafting(image, this.overlay));
     this.grafted.set(version, base);
     return base;
   }
@@ -99,11 +99,11 @@ export class Images {
     return this.load(version);
   }
 
-  /** Returns the startup snapshot of the agent for nodes of this version; undefined if none was made of the agent that they get now. */
+  /** Returns this version's agent startup snapshot, if one matches the current agent. */
   private snapshot(version: ImageVersion, overlay: readonly OverlayFile[]): OverlayFile | undefined {
-    const programs = plainPrograms.map((name) => overlay.find(({ path }) => path === `usr/lib/farm/${name}`)?.body);
+    const programs = agentScripts.map((name) => overlay.find(({ path }) => path === `usr/lib/farm/${name}`)?.body);
     const contents = programs.flatMap((body) => (body?.kind === 'file' ? [readFileSync(body.path)] : []));
-    if (contents.length < plainPrograms.length) return undefined;
+    if (contents.length < agentScripts.length) return undefined;
     const origin = join(this.directory, version, snapshotName(contents));
     const stat = statSync(origin, { throwIfNoEntry: false });
     if (stat === undefined) return undefined;
@@ -113,7 +113,7 @@ export class Images {
   private load(version: ImageVersion): Base | undefined {
     const known = this.loaded.get(version);
     if (known !== undefined) return known;
-    if (!versionShape.test(version)) return undefined;
+    if (!versionPattern.test(version)) return undefined;
     const directory = join(this.directory, version);
     let manifest: Buffer;
     try {

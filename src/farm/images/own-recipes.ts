@@ -1,13 +1,13 @@
-// The recipes that people keep in the farm's directory, as NAME.yaml: finds them by name, and writes them for `farm image recipe`.
+// Finds and writes user recipes (NAME.yaml in the farm directory) for `farm image recipe`.
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { isSeq, parseDocument } from 'yaml';
 import { FarmError } from '../../base/errors.ts';
-import { imageNameForm, isPackageName, isRecipePath, loadRecipe, parseRecipe, recipeNames } from '../../image/recipe.ts';
+import { imageNamePattern, isPackageName, isRecipePath, loadRecipe, parseRecipe, recipeNames } from '../../image/recipe.ts';
 import { configFile } from '../config/directory.ts';
 import { replaceFile } from '../edit/edit-config.ts';
 
-/** Returns the path of the farm's own recipe of this name, if there is one and farm brings none of that name. Other words come back unchanged. */
+/** Resolves a name to a user recipe's path. Built-in names and anything else are returned unchanged. */
 export function recipeIn(directory: string, word: string): string {
   const path = join(directory, `${word}.yaml`);
   return isRecipePath(word) || isReserved(word) || !existsSync(path) ? word : path;
@@ -17,9 +17,9 @@ function isReserved(name: string): boolean {
   return `${name}.yaml` === configFile || recipeNames().includes(name);
 }
 
-/** Makes the recipe `name`, or adds to it, and returns its path. Throws `recipe.*`, and has then changed nothing. */
+/** Creates or extends a recipe and returns its path. Throws `recipe.*` before changing anything. */
 export function writeOwnRecipe(directory: string, name: string, from: string | undefined, packages: readonly string[]): string {
-  if (!imageNameForm.test(name) || isRecipePath(name) || isReserved(name)) {
+  if (!imageNamePattern.test(name) || isRecipePath(name) || isReserved(name)) {
     const taken = ['farm', ...recipeNames()].join(', ');
     throw new FarmError(
       'recipe.invalid',

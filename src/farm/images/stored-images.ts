@@ -1,11 +1,10 @@
-// Lists the images of a farm on disk, and finds the version that a person names: `images/<name>/<version>/`.
-// The links `current` and `previous` are beside the versions.
+// Lists and resolves the versions in `images/<name>/<version>/` and their `current` and `previous` links.
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { nearest } from '../../base/complaints.ts';
+import { didYouMean } from '../../base/validation-errors.ts';
 import { FarmError, systemCode } from '../../base/errors.ts';
-import { type ImageManifest, readManifest } from '../../image/built.ts';
-import { linkedVersion, unfinished } from '../../image/publish.ts';
+import { type ImageManifest, readManifest } from '../../image/manifest.ts';
+import { linkedVersion, findUnfinishedBuilds } from '../../image/publish.ts';
 import { imagesDirectory } from '../config/directory.ts';
 
 export interface StoredVersion {
@@ -34,14 +33,13 @@ export interface StoredImage {
   readonly abandoned: readonly string[];
 }
 
-/** Names that an image may have. */
-const nameShape = /^[a-z0-9][a-z0-9._-]*$/;
-const versionShape = /^[0-9a-f]{12}$/;
+const imageNamePattern = /^[a-z0-9][a-z0-9._-]*$/;
+const versionPattern = /^[0-9a-f]{12}$/;
 
 /** Returns all images, sorted by name. */
 export function storedImages(farm: string): readonly StoredImage[] {
   return namesIn(imagesDirectory(farm))
-    .filter((name) => nameShape.test(name))
+    .filter((name) => imageNamePattern.test(name))
     .map((name) => storedImage(farm, name))
     .filter(({ versions, busy, abandoned }) => versions.length > 0 || busy !== undefined || abandoned.length > 0);
 }
@@ -49,13 +47,13 @@ export function storedImages(farm: string): readonly StoredImage[] {
 function storedImage(farm: string, name: string): StoredImage {
   const directory = join(imagesDirectory(farm), name);
   const versions = namesIn(directory)
-    .filter((version) => versionShape.test(version))
+    .filter((version) => versionPattern.test(version))
     .map((version) => storedVersion(name, version, join(directory, version)))
     .sort((a, b) => b.built - a.built || (a.version < b.version ? -1 : 1));
-  const there = (version: string | undefined): string | undefined => versions.find((each) => each.version === version)?.version;
-  const current = there(linkedVersion(directory, 'current'));
-  const previous = there(linkedVersion(directory, 'previous'));
-  const { builder, abandoned } = unfinished(directory);
+  const ifStored = (version: string | undefined): string | undefined => versions.find((each) => each.version === version)?.version;
+  const current = ifStored(linkedVersion(directory, 'current'));
+  const previous = ifStored(linkedVersion(directory, 'previous'));
+  const { builder, abandoned } = findUnfinishedBuilds(directory);
   return { name, directory, versions, current, previous: previous === current ? undefined : previous, busy: builder?.pid, abandoned };
 }
 
@@ -85,10 +83,10 @@ export function findImage(farm: string, name: string): StoredImage {
   if (image !== undefined) return image;
   const names = images.map((each) => each.name);
   const hint = names.length === 0 ? 'build one: farm image build' : `there are: ${names.join(', ')}`;
-  throw new FarmError('image.unknown', `there is no image ${name}${nearest(name, names)}`, hint);
+  throw new FarmError('image.unknown', `there is no image ${name}${didYouMean(name, names)}`, hint);
 }
 
-/** Returns the current version for `NAME`, and another one for `NAME/VERSION`, where the first digits are enough. Throws `image.unknown`, `image.version`. */
+/** Resolves `NAME` (current version) or `NAME/VERSION` (a prefix suffices). Throws `image.unknown`, `image.version`. */
 export function findVersion(farm: string, reference: string): StoredVersion {
   const [name = '', wanted, ...rest] = reference.split('/');
   const image = findImage(farm, name);
@@ -102,7 +100,7 @@ export function findVersion(farm: string, reference: string): StoredVersion {
   const found = wanted === '' || rest.length > 0 ? [] : image.versions.filter(({ version }) => version.startsWith(wanted));
   const [version] = found;
   if (version !== undefined && found.length === 1) return version;
-  const guess = found.length === 0 ? nearest(wanted, known) : '';
+  const guess = found.length === 0 ? didYouMean(wanted, known) : '';
   throw new FarmError(
     'image.version',
     `image ${name} has ${found.length === 0 ? 'no' : `${found.length} versions that begin with`} ${found.length === 0 ? 'version ' : ''}${wanted}${guess}`,
@@ -110,12 +108,12 @@ export function findVersion(farm: string, reference: string): StoredVersion {
   );
 }
 
-/** Returns a name if a new image may have it. Throws `image.name`. */
+/** Validates a new image name. Throws `image.name`. */
 export function newImageName(name: string): string {
-  if (nameShape.test(name)) return name;
+  if (imageNamePattern.test(name)) return name;
   throw new FarmError(
     'image.name',
-    `${JSON.stringify(name)} can be no image's name`,
+    `${JSON.stringify(name)} is not a valid image name`,
     'write small letters, digits, dots, hyphens and underscores, a letter or digit first',
   );
 }

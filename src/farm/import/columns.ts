@@ -1,4 +1,4 @@
-// Finds the heading of a table of machines, and the columns by the names that spreadsheets and other programs give them.
+// Finds a machine table's header row and recognizes common column names.
 import { parseMac } from '../../base/addresses.ts';
 
 export const csvColumns = ['name', 'id', 'mac', 'ip', 'profile', 'tags', 'uuid', 'client_id'] as const;
@@ -6,7 +6,7 @@ export const csvColumns = ['name', 'id', 'mac', 'ip', 'profile', 'tags', 'uuid',
 const knownColumns = [...csvColumns, 'associations'] as const;
 export type Column = (typeof knownColumns)[number];
 
-/** Headings in small letters, without accents, blanks and signs. */
+/** Matched against normalized headings. */
 const headings: Readonly<Record<Column, RegExp>> = {
   name: /^(?:(?:host|computer|node)(?:name)?|(?:machine|device|client|pc|dns|osdcomputer|rechner)?name|rechner|fqdn|nom|nombre|nome)$/,
   id: /^id$/,
@@ -19,8 +19,8 @@ const headings: Readonly<Record<Column, RegExp>> = {
   associations: /^associations$/,
 };
 
-/** Returns a heading in small letters, without accents, blanks and signs. */
-export function wordOf(heading: string): string {
+/** Lowercases and strips accents, spaces and punctuation. */
+export function normalizeHeading(heading: string): string {
   return heading
     .toLowerCase()
     .normalize('NFD')
@@ -30,17 +30,17 @@ export function wordOf(heading: string): string {
 
 /** Returns the column that a heading means: `MAC Address`, `IP (room 1, left)`, `#node`. */
 function columnOf(heading: string): Column | undefined {
-  const word = wordOf(heading);
+  const word = normalizeHeading(heading);
   return knownColumns.find((column) => headings[column].test(word));
 }
 
-/** Returns a higher number for a heading that gives way to others: `Name` and `Address` may be a person's, and `Node` often has numbers only. */
+/** Ranks ambiguous headings last: `Name` and `Address` may be a person's, and `Node` is often a number. */
 function vagueness(heading: string): number {
-  const word = wordOf(heading);
+  const word = normalizeHeading(heading);
   return word === 'node' ? 2 : Number(/^(?:address|name|nom|nombre|nome|host|computer|rechner)$/.test(word));
 }
 
-/** Returns the column of each heading. Among headings that mean the same, the first exact one has the values. */
+/** Maps headings to columns. Among synonyms, the first most specific one wins. */
 export function columnsOf(cells: readonly string[]): readonly (Column | undefined)[] {
   const found = cells.map((cell) => ({ column: columnOf(cell), rank: vagueness(cell) }));
   const bestFirst = [...found].sort((a, b) => a.rank - b.rank);
@@ -53,15 +53,12 @@ export interface Heading {
   readonly separator: string;
 }
 
-/** A title, an empty line and a date may stand above the heading. */
-const headingWithin = 20;
+/** A title, blank lines and a date may precede the header. */
+const maxHeadingLines = 20;
 
-/**
- * Finds the line above the first machine that names a column to know machines by. Line and separator are those that give the most known columns:
- * a title may be "MAC addresses", and other separators may stand inside a heading.
- */
+/** Finds the header, which must name an identifier column. Picks the line and separator yielding the most known columns, since a title may read "MAC addresses" and headings may contain other separators. */
 export function findHeading(lines: readonly string[], separators: readonly string[]): Heading | undefined {
-  const top = lines.slice(0, headingWithin).map((line) => line.replaceAll('"', ''));
+  const top = lines.slice(0, maxHeadingLines).map((line) => line.replaceAll('"', ''));
   const end = top.findIndex((line) => !line.startsWith('#') && line.split(/[\s,;|]/).some((word) => parseMac(word) !== undefined));
   const [best] = (end < 0 ? top : top.slice(0, end))
     .flatMap((line, index) => separators.map((separator) => ({ index, separator, columns: line.split(separator).map(columnOf) })))

@@ -6,16 +6,16 @@ export interface Row {
   readonly cells: readonly string[];
 }
 
-/** Splits a table into rows and cells (RFC 4180 2). `index` lines of the file stand above it. */
+/** Parses CSV (RFC 4180 2). `index` is the number of preceding lines in the file. */
 export function csvRows(body: string, start: { readonly index: number; readonly separator: string }, source: string): readonly Row[] {
   const { separator } = start;
-  const cellShape = new RegExp(`(?:[ ]*"((?:[^"]|"")*)"[ ]*|([^"\\${separator}\\r\\n][^\\${separator}\\r\\n]*)?)(\\${separator}|\\r?\\n|$)`, 'y');
+  const cellPattern = new RegExp(`(?:[ ]*"((?:[^"]|"")*)"[ ]*|([^"\\${separator}\\r\\n][^\\${separator}\\r\\n]*)?)(\\${separator}|\\r?\\n|$)`, 'y');
   const rows: Row[] = [];
   let cells: string[] = [];
   let line = start.index + 1;
   let begin = line;
-  while (cellShape.lastIndex < body.length) {
-    const [all, quoted, bare = '', end] = cellShape.exec(body) ?? [];
+  while (cellPattern.lastIndex < body.length) {
+    const [all, quoted, bare = '', end] = cellPattern.exec(body) ?? [];
     if (all === undefined) throw invalid(`${source}:${line}`, 'a quote is not closed, or stands inside a word');
     cells.push(quoted?.replaceAll('""', '"') ?? bare);
     line += all.split('\n').length - 1;

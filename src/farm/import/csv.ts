@@ -1,7 +1,7 @@
 // Reads machines from a table (RFC 4180): name, mac, ip, id, profile, tags, uuid, client_id, in any order.
 import { columnsOf, csvColumns, findHeading, type Heading } from './columns.ts';
 import { csvRows, type Row } from './csv-rows.ts';
-import { columnsByValues, hasCard } from './headless.ts';
+import { columnsByValues, startsWithMac } from './headerless.ts';
 import { type Imported, invalid, MachineList } from './imported.ts';
 import { addRow } from './row.ts';
 
@@ -9,15 +9,15 @@ export const separators = [',', ';', '\t', '|'] as const;
 
 export function importCsv(text: string, source: string): Imported {
   const lines = linesOf(text);
-  const said = saidSeparator(lines);
-  const heading = findHeading(lines, said === undefined ? separators : [said]);
-  if (heading === undefined) return importHeadless(lines, source);
+  const declared = declaredSeparator(lines);
+  const heading = findHeading(lines, declared === undefined ? separators : [declared]);
+  if (heading === undefined) return importHeaderless(lines, source);
   const [first, ...rows] = rowsFrom(lines, heading, source);
   const names = first?.cells.map((name) => name.trim()) ?? [];
   const columns = columnsOf(names);
   const list = new MachineList();
   list.ignored.push(...names.filter((name, index) => columns[index] === undefined && name !== '').map((name) => `column ${name}`));
-  // xCAT's table `mac` begins with this heading, and has a column for rows that do not count.
+  // xCAT's `mac` table starts with this heading and can disable rows.
   const disable = names[0] === '#node' ? names.indexOf('disable') : -1;
   for (const row of rows.filter(hasValues)) {
     if (row.cells.every((cell, index) => cell.trim() === (names[index] ?? ''))) continue; // joined lists repeat their heading
@@ -27,12 +27,12 @@ export function importCsv(text: string, source: string): Imported {
   return list;
 }
 
-/** Returns the separator of a first line `sep=;`. Excel takes it from there, and writes no such line itself. */
-export function saidSeparator(lines: readonly string[]): string | undefined {
+/** Parses a leading `sep=;` line, which Excel reads but never writes. */
+export function declaredSeparator(lines: readonly string[]): string | undefined {
   return /^"?sep=([^\w"])"?\s*$/i.exec(lines[0] ?? '')?.[1];
 }
 
-function importHeadless(lines: readonly string[], source: string): Imported {
+function importHeaderless(lines: readonly string[], source: string): Imported {
   const isFilled = (line: string): boolean => !/^(?:\s*#|[\s,;"]*$)/.test(line);
   const belowTitle = lines.findIndex((line) => isFilled(line) && !isTitle(line));
   const index = belowTitle < 0 ? lines.findIndex(isFilled) : belowTitle;
@@ -40,9 +40,9 @@ function importHeadless(lines: readonly string[], source: string): Imported {
   if (first === undefined) throw invalid(source, 'it is empty, or has comments only');
   const place = `${source}:${index + 1}`;
   const cellsOf = (separator: string): readonly string[] => first.replaceAll('"', '').split(separator);
-  const [separator] = separators.filter((each) => cellsOf(each).some(hasCard)).sort((a, b) => cellsOf(b).length - cellsOf(a).length);
+  const [separator] = separators.filter((each) => cellsOf(each).some(startsWithMac)).sort((a, b) => cellsOf(b).length - cellsOf(a).length);
   if (separator === undefined) throw invalid(place, `expected a heading with mac (of ${csvColumns.join(', ')}), not ${first.slice(0, 200)}`);
-  // A bar beside commas stands between the cards of one machine.
+  // In a line with commas, `|` separates one machine's MAC addresses.
   const rows = rowsFrom(lines, { index, separator: separator === '|' && first.includes(',') ? ',' : separator }, source).filter(hasValues);
   const columns = columnsByValues(rows, place);
   const list = new MachineList();
@@ -55,7 +55,7 @@ function importHeadless(lines: readonly string[], source: string): Imported {
 /** Returns true for a line with one cell that has no MAC address, not even a wrong one. */
 function isTitle(line: string): boolean {
   const [cell = '', ...others] = line.match(/[^,;\t|"]+/g) ?? [];
-  return others.length === 0 && !hasCard(cell) && !/(?:\w\w[:-]){3}|[0-9a-f]{10}/i.test(cell);
+  return others.length === 0 && !startsWithMac(cell) && !/(?:\w\w[:-]){3}|[0-9a-f]{10}/i.test(cell);
 }
 
 export function rowsFrom(lines: readonly string[], start: Heading, source: string): readonly Row[] {

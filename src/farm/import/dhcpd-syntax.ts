@@ -13,8 +13,7 @@ export interface Statement {
   readonly inner: readonly Statement[] | undefined;
 }
 
-/** The deepest nesting of groups, subnets and pools that is read. */
-const deepest = 32;
+const maxDepth = 32;
 
 /** Throws `import.invalid` with the line at which dhcpd would stop, too. */
 export function dhcpdStatements(text: string, source: string): readonly Statement[] {
@@ -54,7 +53,7 @@ class Reader {
         list.push({ words, inner: undefined });
         words = [];
       } else if (token.text === '{') {
-        if (depth === deepest) throw invalid(`${this.source}:${token.line}`, 'braces are nested too deeply');
+        if (depth === maxDepth) throw invalid(`${this.source}:${token.line}`, 'braces are nested too deeply');
         list.push({ words, inner: this.statements(depth + 1) });
         words = [];
       } else {
@@ -67,7 +66,7 @@ class Reader {
     return list;
   }
 
-  /** Refuses a closing brace that has no partner, or a statement before it that has no end: dhcpd would not start with such a file. */
+  /** Rejects an unmatched closing brace or unterminated statement, as dhcpd does. */
   private checkEnd(brace: Token, words: readonly Token[], depth: number): void {
     if (depth === 0) throw invalid(`${this.source}:${brace.line}`, 'a } that closes nothing');
     const last = words.at(-1);

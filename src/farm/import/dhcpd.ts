@@ -1,6 +1,6 @@
 // Reads machines from a dhcpd.conf(5) of ISC and the files that it includes: every `host` declaration, at any depth.
 import { type Ipv4, type Mac, parseIpv4, parseMac } from '../../base/addresses.ts';
-import { nameShape } from '../config/farm.ts';
+import { hostLabelPattern } from '../config/farm.ts';
 import { parseClientId } from '../config/identifiers.ts';
 import { dhcpdStatements, type Statement, type Token } from './dhcpd-syntax.ts';
 import { hostName, type Imported, importedAddress, importedMac, looksLikeAddress, MachineList, paddedHex, tagNames, wrongValue } from './imported.ts';
@@ -14,9 +14,9 @@ interface Declaration extends Statement {
 }
 
 /** Returns true for an address in one of the farm's networks. */
-export type Fits = (address: Ipv4) => boolean;
+export type IsFarmAddress = (address: Ipv4) => boolean;
 
-export function importDhcpd(text: string, source: string, included: ReadIncluded, fits: Fits): Imported {
+export function importDhcpd(text: string, source: string, included: ReadIncluded, isFarmAddress: IsFarmAddress): Imported {
   const list = new MachineList();
   const hosts: Declaration[] = [];
   const subclasses: Declaration[] = [];
@@ -35,28 +35,28 @@ export function importDhcpd(text: string, source: string, included: ReadIncluded
   };
   visitFile(text, source, true);
   const classes = classesOf(list, subclasses, hosts);
-  for (const host of hosts) addHost(list, host, classes, fits);
+  for (const host of hosts) addHost(list, host, classes, isFarmAddress);
   return list;
 }
 
-/** Returns a keyword in small letters: dhcpd does not tell them from capitals. */
+/** dhcpd keywords are case-insensitive. */
 function keywordOf(token: Token | undefined): string {
   return token === undefined || token.isString ? '' : token.text.toLowerCase();
 }
 
-/** Returns the words behind `start` of the first statement that begins so. */
-function wordsBehind(statements: Statement['inner'], ...start: readonly string[]): readonly Token[] | undefined {
+/** Returns the rest of the first statement beginning with `start`. */
+function tokensAfter(statements: Statement['inner'], ...start: readonly string[]): readonly Token[] | undefined {
   const found = statements?.find(({ words }) => start.every((word, index) => keywordOf(words[index]) === word));
   return found?.words.slice(start.length).filter(({ text }) => text !== ',' && text !== '=');
 }
 
 function bootingIn(statements: readonly Statement[]): boolean | undefined {
-  const verb = ['deny', 'ignore', 'allow'].find((each) => wordsBehind(statements, each, 'booting') !== undefined);
+  const verb = ['deny', 'ignore', 'allow'].find((each) => tokensAfter(statements, each, 'booting') !== undefined);
   return verb === undefined ? undefined : verb === 'allow';
 }
 
 function hardwareOf({ inner }: Statement): string | undefined {
-  return wordsBehind(inner, 'hardware', 'ethernet')?.[0]?.text;
+  return tokensAfter(inner, 'hardware', 'ethernet')?.[0]?.text;
 }
 
 /** Returns the classes that `subclass "name" 1:MAC` puts hosts in. A member without a `host` becomes a note: its class may be one of banned machines. */
@@ -64,38 +64,38 @@ function classesOf(list: MachineList, subclasses: readonly Declaration[], hosts:
   const classes = new Map(hosts.map((host): [Mac | undefined, string[]] => [parseMac(hardwareOf(host) ?? ''), []]));
   for (const { words, place } of subclasses) {
     const [, name = '', data = ''] = words.map(({ text }) => text);
-    const card = parseMac(paddedHex(data));
-    if (card === undefined) continue;
-    if (classes.has(card)) classes.get(card)?.push(name);
-    else list.ignored.push(`${place}: ${card} of class ${name}, which is no host; to make it a node: farm add-node ${card}`);
+    const memberMac = parseMac(paddedHex(data));
+    if (memberMac === undefined) continue;
+    if (classes.has(memberMac)) classes.get(memberMac)?.push(name);
+    else list.ignored.push(`${place}: ${memberMac} of class ${name}, which is no host; to make it a node: farm add-node ${memberMac}`);
   }
   return classes;
 }
 
-function addHost(list: MachineList, host: Declaration, classes: ReadonlyMap<Mac | undefined, readonly string[]>, fits: Fits): void {
+function addHost(list: MachineList, host: Declaration, classes: ReadonlyMap<Mac | undefined, readonly string[]>, isFarmAddress: IsFarmAddress): void {
   const { words, inner = [], place, mayBoot } = host;
   const name = words.at(-1)?.text ?? '';
-  const unended = [host, ...inner].flatMap((statement) => statement.words.filter(beginsStatement));
-  if (unended.length > 0) {
-    list.refused.push({ place, machine: name, reasons: unended.map(({ text, line }) => wrongValue(`a ; is missing before ${text}`, `see line ${line}`)) });
+  const unterminated = [host, ...inner].flatMap((statement) => statement.words.filter(beginsStatement));
+  if (unterminated.length > 0) {
+    list.refused.push({ place, machine: name, reasons: unterminated.map(({ text, line }) => wrongValue(`a ; is missing before ${text}`, `see line ${line}`)) });
     return;
   }
   const hardware = hardwareOf(host);
-  const clientId = hardware === undefined ? clientIdOf(wordsBehind(inner, 'option', 'dhcp-client-identifier')?.[0]) : undefined;
+  const clientId = hardware === undefined ? clientIdOf(tokensAfter(inner, 'option', 'dhcp-client-identifier')?.[0]) : undefined;
   if (!mayBoot || (hardware ?? clientId) === undefined) {
     list.ignored.push(`${place}: host ${name}, ${mayBoot ? 'which has no hardware ethernet' : 'a machine to be ignored'}`);
     return;
   }
-  const fixed = wordsBehind(inner, 'fixed-address')?.map(({ text }) => text) ?? [];
+  const fixed = tokensAfter(inner, 'fixed-address')?.map(({ text }) => text) ?? [];
   const addresses = fixed.filter(looksLikeAddress);
-  const address = fittingAddress(addresses, fits);
+  const address = fittingAddress(addresses, isFarmAddress);
   const others = addresses.filter((each) => each !== address);
   if (fixed.length > 0 && address === undefined)
     list.ignored.push(`${place}: fixed-address ${fixed.join(', ')} of host ${name}: it is a name, so an address is chosen`);
   if (others.length > 0) list.ignored.push(`${place}: further addresses of host ${name}: ${others.join(', ')}`);
-  const option = wordsBehind(inner, 'option', 'host-name')?.[0];
+  const option = tokensAfter(inner, 'option', 'host-name')?.[0];
   // The host name that clients get may be any text.
-  const given = option?.isString === true && nameShape.test(hostName(option.text)) ? option.text : name;
+  const given = option?.isString === true && hostLabelPattern.test(hostName(option.text)) ? option.text : name;
   list.add(place, name, (value) => ({
     name: list.hostName(place, given),
     mac: value(hardware, importedMac),
@@ -106,16 +106,16 @@ function addHost(list: MachineList, host: Declaration, classes: ReadonlyMap<Mac 
 }
 
 /** Returns the address in one of the farm's networks, as dhcpd would choose it. If none fits, returns the first, so that its refusal is reported. */
-function fittingAddress(addresses: readonly string[], fits: Fits): string | undefined {
+function fittingAddress(addresses: readonly string[], isFarmAddress: IsFarmAddress): string | undefined {
   if (addresses.length < 2) return addresses[0];
   const fitting = addresses.find((text) => {
     const address = parseIpv4(text);
-    return address !== undefined && fits(address);
+    return address !== undefined && isFarmAddress(address);
   });
   return fitting ?? addresses[0];
 }
 
-/** Returns true for a word in the middle of a statement that can only begin one. */
+/** Detects a statement keyword in mid-statement, i.e. a missing semicolon. */
 function beginsStatement(word: Token, index: number, words: readonly Token[]): boolean {
   const pair = `${keywordOf(word)} ${keywordOf(words[index + 1])}`;
   return index > 0 && index < words.length - 1 && /^(?:host |fixed-address |hardware ethernet$|deny booting$)/.test(pair);

@@ -7,11 +7,11 @@ export function importDnsmasq(text: string, source: string, included: ReadInclud
   const list = new MachineList();
   const readOption = (line: string, place: string): void => {
     const [, option = '', value = ''] = /^(?:--)?([a-z-]+)(?:\s*=\s*(.*))?$/.exec(line) ?? [];
-    const [path = '', ...endings] = fieldsOf(value);
+    const [path = '', ...suffixes] = fieldsOf(value);
     if (option === 'dhcp-host') addHost(list, value, place);
     else if (option === 'read-ethers') list.ignored.push(`${place}: read-ethers; import /etc/ethers too`);
     else if (/^(?:conf-|dhcp-hosts)(?:file|dir)$/.test(option) && path !== '') {
-      included(list, { path, place, once: true, takes: (name) => isRead(name, endings) }, (body, file) => readFile(body, file, option.startsWith('conf-')));
+      included(list, { path, place, once: true, takes: (name) => isRead(name, suffixes) }, (body, file) => readFile(body, file, option.startsWith('conf-')));
     }
   };
   const readFile = (body: string, file: string, hasOptions: boolean): void => {
@@ -25,11 +25,11 @@ export function importDnsmasq(text: string, source: string, included: ReadInclud
   return list;
 }
 
-/** Returns true for a file of a directory that dnsmasq reads. `*.conf` asks for an ending, and `.bak` leaves one out. */
-function isRead(name: string, endings: readonly string[]): boolean {
-  const wanted = endings.filter((ending) => ending.startsWith('*'));
-  if (/^\.|~$|^#.*#$/.test(name) || endings.some((ending) => name.endsWith(ending))) return false;
-  return wanted.length === 0 || wanted.some((ending) => name.endsWith(ending.slice(1)));
+/** Applies dnsmasq's directory filter: `*.conf` requires a suffix, `.bak` excludes one. */
+function isRead(name: string, suffixes: readonly string[]): boolean {
+  const wanted = suffixes.filter((suffix) => suffix.startsWith('*'));
+  if (/^\.|~$|^#.*#$/.test(name) || suffixes.some((suffix) => name.endsWith(suffix))) return false;
+  return wanted.length === 0 || wanted.some((suffix) => name.endsWith(suffix.slice(1)));
 }
 
 function fieldsOf(value: string): readonly string[] {
@@ -53,20 +53,20 @@ function addHost(list: MachineList, value: string, place: string): void {
     ignored.push(`${place}: ${value}, a machine to be ignored`);
     return;
   }
-  const cards = fields.filter(isMac).map((field) => field.replace(/^0?1-(?=.*:)/, '')); // the prefix 1- means Ethernet
+  const macs = fields.filter(isMac).map((field) => field.replace(/^0?1-(?=.*:)/, '')); // the prefix 1- means Ethernet
   const clientText = fields.find((field) => field.startsWith('id:') && field !== 'id:*')?.slice(3);
   const clientId = clientText === undefined ? undefined : clientIdOf(clientText);
   const address = fields.find(looksLikeAddress);
   const tags = tagNames(fields.filter((field) => /^(?:set|net):/.test(field)).map((field) => field.slice(4)));
   const name = fields.find(isName);
-  if (cards.length === 0 && clientId === undefined) {
+  if (macs.length === 0 && clientId === undefined) {
     ignored.push(`${place}: ${value}, which has neither MAC address nor client id`);
     return;
   }
-  const [card, ...others] = cards;
+  const [firstMac, ...others] = macs;
   list.add(place, name, (read) => ({
     name: list.hostName(place, name),
-    mac: read(card, importedMac),
+    mac: read(firstMac, importedMac),
     otherMacs: others.flatMap((other) => read(other, importedMac) ?? []),
     clientId,
     address: read(address, importedAddress),

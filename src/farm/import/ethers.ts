@@ -11,30 +11,30 @@ interface Entry {
 
 export function importEthers(text: string, source: string): Imported {
   const list = new MachineList();
-  for (const { place, card, words } of entriesOf(text, source)) {
+  for (const { place, card: macText, words } of entriesOf(text, source)) {
     const address = words.find(looksLikeAddress);
     const name = words.find((word) => !looksLikeAddress(word));
     const others = words.filter((word) => word !== address && word !== name);
-    if (others.length > 0) list.ignored.push(`${place}: further words about ${name ?? card}: ${others.join(' ')}`);
-    list.add(place, name ?? address, (read) => ({ mac: read(card, importedMac), address: read(address, importedAddress), name: list.hostName(place, name) }));
+    if (others.length > 0) list.ignored.push(`${place}: further words about ${name ?? macText}: ${others.join(' ')}`);
+    list.add(place, name ?? address, (read) => ({ mac: read(macText, importedMac), address: read(address, importedAddress), name: list.hostName(place, name) }));
   }
   return list;
 }
 
-/** Returns the machines of the lines. A card may have its name in one line and its address in another, as dnsmasq reads the file. */
+/** As in dnsmasq, a MAC's name and IP address may be on separate lines. */
 function entriesOf(text: string, source: string): readonly Entry[] {
   const entries: Entry[] = [];
   const seen = new Map<string, Entry>();
   for (const [index, line] of text.split('\n').entries()) {
-    const { cards, words } = partsOf(line);
-    for (const card of cards) {
-      const key = parseMac(card) ?? card;
+    const { cards: macs, words } = partsOf(line);
+    for (const macText of macs) {
+      const key = parseMac(macText) ?? macText;
       const before = seen.get(key)?.words;
       if (before?.length === 1 && words.length === 1 && before.some(looksLikeAddress) !== words.some(looksLikeAddress)) {
         before.push(...words);
         continue;
       }
-      const entry = { place: `${source}:${index + 1}`, card, words: [...words] };
+      const entry = { place: `${source}:${index + 1}`, card: macText, words: [...words] };
       seen.set(key, entry);
       entries.push(entry);
     }
@@ -44,9 +44,9 @@ function entriesOf(text: string, source: string): readonly Entry[] {
 
 /** Returns true for a line that begins with a MAC address, or has one among a name and an address. */
 export function isEthersLine(line: string): boolean {
-  const { cards, words } = partsOf(line);
-  const [card = ''] = cards;
-  return parseMac(card) !== undefined && !words.some((word) => /[,;"]|:$/.test(word)) && (words.length <= 2 || line.trim().startsWith(card));
+  const { cards: macs, words } = partsOf(line);
+  const [macText = ''] = macs;
+  return parseMac(macText) !== undefined && !words.some((word) => /[,;"]|:$/.test(word)) && (words.length <= 2 || line.trim().startsWith(macText));
 }
 
 /** Returns true for a heading with blanks between its columns, which are among name, MAC address and IP address. */
@@ -57,11 +57,11 @@ export function isEthersHeading(line: string): boolean {
 
 function partsOf(raw: string): { readonly cards: readonly string[]; readonly words: readonly string[] } {
   const line = raw.replace(/#.*/, '').trim().replace(/[,;]$/, '');
-  if (line === '+' || isEthersHeading(line)) return { cards: [], words: [] }; // + asks NIS
-  const isCard = (word: string): boolean => parseMac(word) !== undefined;
-  if (isCard(line)) return { cards: [line], words: [] }; // ROMs print blanks between the bytes
+  if (line === '+' || isEthersHeading(line)) return { cards: [], words: [] }; // + is a NIS reference
+  const isMac = (word: string): boolean => parseMac(word) !== undefined;
+  if (isMac(line)) return { cards: [line], words: [] }; // ROMs print blanks between the bytes
   const cells = line.match(/[^\s,;"]+/g) ?? [];
-  if (cells.every(isCard)) return { cards: cells, words: [] };
+  if (cells.every(isMac)) return { cards: cells, words: [] };
   const words = line.split(/\s+/);
-  return { cards: words.splice(Math.max(0, words.findIndex(isCard)), 1), words };
+  return { cards: words.splice(Math.max(0, words.findIndex(isMac)), 1), words };
 }

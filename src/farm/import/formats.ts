@@ -1,6 +1,6 @@
 // Recognises the format of a list of machines, and reads it: `farm node import`.
 import { hasHeading, importCsv } from './csv.ts';
-import { type Fits, importDhcpd } from './dhcpd.ts';
+import { type IsFarmAddress, importDhcpd } from './dhcpd.ts';
 import { importDnsmasq, isHostsLine } from './dnsmasq.ts';
 import { importEthers, isEthersHeading, isEthersLine } from './ethers.ts';
 import type { Imported } from './imported.ts';
@@ -24,13 +24,13 @@ const readers = {
 export type ImportFormat = keyof typeof readers;
 export const importFormats = ['csv', 'yaml', 'json', 'dhcpd', 'dnsmasq', 'warewulf', 'ethers', 'kea', 'xcat'] as const satisfies readonly ImportFormat[];
 
-/** Reads a list. Messages call it `source`, and `fits` chooses among several addresses of a machine. Throws `import.invalid`. */
-export function importNodes(text: string, source: string, format: ImportFormat, included: ReadIncluded = noIncludes, fits: Fits = () => true): Imported {
+/** Parses a list. `source` names it in messages; `fits` chooses among a machine's addresses. Throws `import.invalid`. */
+export function importNodes(text: string, source: string, format: ImportFormat, included: ReadIncluded = noIncludes, fits: IsFarmAddress = () => true): Imported {
   return readers[format](text, source, included, fits);
 }
 
-/** Marks of formats in a text without comment lines. The first that is found counts. */
-const marks: readonly (readonly [ImportFormat, RegExp])[] = [
+/** Matched after stripping comment lines; the first match wins. */
+const signatures: readonly (readonly [ImportFormat, RegExp])[] = [
   ['kea', /"(?:Dhcp[46]|subnet4|hw-address)"\s*:|<\?include/],
   ['json', /^\s*[{[]/],
   ['dnsmasq', /^[ \t]*(?:--)?(?:dhcp-[a-z-]+|conf-file|conf-dir)\s*=/m],
@@ -45,10 +45,10 @@ export function formatOf(text: string): ImportFormat {
   if (/^"?#node"?,.*\bdisable\b/m.test(text)) return 'xcat';
   const lines = text.split('\n').filter((line) => !/^\s*(?:#|\/\/|$)/.test(line));
   const bare = lines.join('\n');
-  const [marked] = marks.find(([, mark]) => mark.test(bare)) ?? [];
+  const [marked] = signatures.find(([, mark]) => mark.test(bare)) ?? [];
   if (marked !== undefined) return marked;
   const [first = ''] = lines;
-  // A comment above ethers may name its columns, which any number of tabs keeps apart.
+  // Check first: a comment in ethers may look like a tab-separated header.
   if (isEthersLine(first)) return 'ethers';
   if (hasHeading(text)) return 'csv';
   if (isEthersHeading(first)) return 'ethers';

@@ -1,24 +1,24 @@
-// The result of reading another program's list of machines, and readers for values that several formats have.
+// Import results, and value parsers shared by several formats.
 import { type Ipv4, type Mac, mac, parseIpv4, parseMac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
-import { cardsIdentity, nameShape } from '../config/farm.ts';
+import { identityFromMacs, hostLabelPattern } from '../config/farm.ts';
 import type { Refusal } from '../edit/refusal.ts';
-import type { NewNode } from '../edit/taken.ts';
+import type { NewNode } from '../edit/node-allocator.ts';
 
 export interface Imported {
   readonly nodes: readonly NewNode[];
-  /** Parts of the list that farm cannot use, in sentences with the line or name. */
+  /** Messages about unusable parts, with line or name. */
   readonly ignored: readonly string[];
-  /** Choices that were made in reading the list, which people should check. */
+  /** Guesses the user should check. */
   readonly notes: readonly string[];
   /** Machines with a value that cannot be understood. */
   readonly refused: readonly Refusal[];
 }
 
-/** A machine as a list has it. Every value may be missing; without `mac` the first of `otherMacs` is its first card. */
+/** A machine as listed. Without `mac`, the first of `otherMacs` is primary. */
 export type ListedNode = { readonly [Key in keyof NewNode]: NewNode[Key] | undefined };
 
-/** Reads one value of a machine. A wrong value gives undefined and is remembered, so that all faults of a machine are told at once. */
+/** Parses one value. Errors are collected and yield undefined, so that all are reported together. */
 export type ReadValue = <Value>(text: string | undefined, read: (text: string) => Value) => Value | undefined;
 
 /** Collects the machines of a list while a format is read. */
@@ -28,7 +28,7 @@ export class MachineList implements Imported {
   readonly notes: string[] = [];
   readonly refused: Refusal[] = [];
 
-  /** Adds the machine that `read` returns, unless one of its values is wrong. A machine without anything to know it by becomes a note. */
+  /** Adds the machine from `read` unless a value is invalid. One without an identifier is listed as ignored. */
   add(place: string, name: string | undefined, read: (value: ReadValue) => ListedNode | undefined): void {
     const reasons: FarmError[] = [];
     const machine = read((text, readText) => {
@@ -45,14 +45,14 @@ export class MachineList implements Imported {
     else if (machine !== undefined) this.take(place, name, machine);
   }
 
-  /** Makes a host name of a machine's name. A name that changes by more than its domain and underscores becomes a note. */
+  /** Derives a host name, reporting changes beyond domain and underscores. */
   hostName(place: string, text: string | undefined): string | undefined {
     if (text === undefined) return undefined;
     const host = hostName(text);
-    if (parseIpv4(text) === undefined && nameShape.test(host)) return host;
+    if (parseIpv4(text) === undefined && hostLabelPattern.test(host)) return host;
     const made = (parseIpv4(text) === undefined ? host : text)
       .normalize('NFD')
-      .replace(/\p{M}/gu, '') // ü is u and two dots there
+      .replace(/\p{M}/gu, '') // NFD separates the accents
       .replaceAll('ß', 'ss')
       .replace(/[^a-z0-9]+/gi, '-')
       .slice(0, 63)
@@ -61,10 +61,10 @@ export class MachineList implements Imported {
     return made === '' ? undefined : made;
   }
 
-  private take(place: string, name: string | undefined, { mac: card, otherMacs = [], clientId, uuid, relayPort, extra, ...others }: ListedNode): void {
-    const cards = [...new Set([...(card === undefined ? [] : [card]), ...otherMacs])];
+  private take(place: string, name: string | undefined, { mac: macAddress, otherMacs = [], clientId, uuid, relayPort, extra, ...others }: ListedNode): void {
+    const macs = [...new Set([...(macAddress === undefined ? [] : [macAddress]), ...otherMacs])];
     const identity = {
-      ...cardsIdentity(cards.filter((each) => !isNoCard(each))),
+      ...identityFromMacs(macs.filter((each) => !isPlaceholderMac(each))),
       ...(clientId === undefined ? {} : { clientId }),
       ...(uuid === undefined ? {} : { uuid }),
       ...(relayPort === undefined ? {} : { relayPort }),
@@ -73,23 +73,22 @@ export class MachineList implements Imported {
       this.nodes.push({ ...others, ...identity, ...(extra === undefined ? {} : { extra }), place });
       return;
     }
-    this.ignored.push(`${place}: ${name ?? 'a machine'}, ${cards.length > 0 ? `whose MAC address ${cards[0]} is a placeholder` : 'which has no MAC address'}`);
+    this.ignored.push(`${place}: ${name ?? 'a machine'}, ${macs.length > 0 ? `whose MAC address ${macs[0]} is a placeholder` : 'which has no MAC address'}`);
   }
 }
 
-/** Returns true for an address that lists have in place of one. */
-function isNoCard(card: Mac): boolean {
-  return card === '00:00:00:00:00:00' || card === 'ff:ff:ff:ff:ff:ff';
+function isPlaceholderMac(macAddress: Mac): boolean {
+  return macAddress === '00:00:00:00:00:00' || macAddress === 'ff:ff:ff:ff:ff:ff';
 }
 
-/** Reads a MAC address. Addresses that lists have as placeholders are returned too, and `MachineList` leaves them out. */
+/** Parses a MAC address, accepting placeholders, which `MachineList` drops. */
 export function importedMac(text: string): Mac {
   const address = parseMac(text);
-  return address !== undefined && isNoCard(address) ? address : mac(text);
+  return address !== undefined && isPlaceholderMac(address) ? address : mac(text);
 }
 
-/** Splits a cell that may have several MAC addresses. xCAT writes the host name of a card behind `!`. */
-export function cardTexts(cell: string): readonly string[] {
+/** xCAT appends a NIC's host name after `!`. */
+export function splitMacCell(cell: string): readonly string[] {
   return (cell.match(/[^|,;\n]+/g) ?? []).flatMap((part) => {
     const text = part.replace(/!.*/, '').trim();
     const words = text.match(/[^\s/]+/g) ?? [];
@@ -97,7 +96,7 @@ export function cardTexts(cell: string): readonly string[] {
   });
 }
 
-/** Gives two digits to each byte of 1:a:2b. */
+/** Zero-pads each byte of 1:a:2b. */
 export function paddedHex(text: string): string {
   return text.replace(/(?<![0-9a-f])[0-9a-f](?![0-9a-f])/gi, '0$&');
 }
@@ -113,9 +112,9 @@ export function importedAddress(text: string): Ipv4 {
   return address;
 }
 
-/** Returns the error of one value of a machine. The message has no place: `MachineList` knows it. */
-export function wrongValue(message: string, remedy: string): FarmError {
-  return new FarmError('import.invalid', message, remedy);
+/** Creates an error for one value; `MachineList` adds the location. */
+export function wrongValue(message: string, hint: string): FarmError {
+  return new FarmError('import.invalid', message, hint);
 }
 
 /** Returns the error of a list that cannot be read at all. */
@@ -123,17 +122,17 @@ export function invalid(place: string, why: string): FarmError {
   return notImported(`${place}: ${why}`);
 }
 
-/** Returns the error of a list that cannot be imported. `message` begins with the place. */
+/** Creates an error for a whole list. `message` starts with the location. */
 export function notImported(message: string): FarmError {
   return new FarmError('import.invalid', message, 'correct it there, or name another --format; nothing was imported');
 }
 
-/** Makes a host name that farm allows: `N1-a` of `N1_a.lab.example`. */
+/** Converts `N1_a.lab.example` to `N1-a`. */
 export function hostName(text: string): string {
   return (text.split('.')[0] ?? '').replaceAll('_', '-');
 }
 
-/** Makes tags of any texts, of at most 63 characters each. A text without a letter or digit gives none. */
+/** Converts strings to tags of at most 63 characters, dropping those without letters or digits. */
 export function tagNames(texts: readonly string[]): readonly string[] {
   const tags = texts
     .map((text) =>

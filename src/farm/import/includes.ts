@@ -1,7 +1,7 @@
 // Reads the files and directories that a configuration of dhcpd, dnsmasq or Kea includes.
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { sentence, systemCode } from '../../base/errors.ts';
+import { errorMessage, systemCode } from '../../base/errors.ts';
 import { invalid, type MachineList } from './imported.ts';
 import { listText } from './list-text.ts';
 
@@ -12,15 +12,15 @@ export interface Include {
   readonly place: string;
   /** Chooses among the files, if `path` is a directory. */
   readonly takes?: (name: string) => boolean;
-  /** True if a file that was read before is passed over, as dnsmasq does. */
+  /** Skip files already read, as dnsmasq does. */
   readonly once?: boolean;
 }
 
-/** Calls `read` for each included file. A file that cannot be read becomes a note of `list`: it may have a key or options only. */
+/** Calls `read` for each included file. Unreadable files are only noted: they may hold just keys or options. */
 export type ReadIncluded = (list: MachineList, include: Include, read: (text: string, source: string) => void) => void;
 
-/** Files that are read at most: a few files that each include the next one twice would take for ever. */
-const filesMax = 100_000;
+/** Guards against exponential include expansion. */
+const maxFiles = 100_000;
 
 /** Follows no include: a list on standard input may come from another machine. */
 export const noIncludes: ReadIncluded = (list, { path, place }) => {
@@ -38,7 +38,7 @@ export function includesOf(file: string): ReadIncluded {
         step();
       } catch (error) {
         if (systemCode(error)?.startsWith('E') !== true) throw error;
-        const why = systemCode(error) === 'ENOENT' ? 'it is not there' : sentence(error);
+        const why = systemCode(error) === 'ENOENT' ? 'it is not there' : errorMessage(error);
         list.ignored.push(`${place}: the included ${name} (${why}); if it has machines, copy it beside the list, or import that too`);
       }
     };
@@ -47,7 +47,7 @@ export function includesOf(file: string): ReadIncluded {
       const real = realpathSync(name);
       if (once && seen.has(real)) return;
       if (open.has(real)) throw invalid(place, `${name} includes itself`);
-      if (++count > filesMax) throw invalid(place, `more than ${filesMax} files are included`);
+      if (++count > maxFiles) throw invalid(place, `more than ${maxFiles} files are included`);
       const text = listText(readFileSync(name), name);
       open.add(real);
       seen.add(real);
@@ -55,7 +55,7 @@ export function includesOf(file: string): ReadIncluded {
       open.delete(real);
     };
     attempt(path, () => {
-      const found = located(path, dirname(file), open);
+      const found = locateInclude(path, dirname(file), open);
       const names = statSync(found).isDirectory() ? readdirSync(found).filter(takes).sort() : [''];
       list.notes.push(`${place}: reading ${found} too`);
       for (const name of names) attempt(join(found, name), () => readFile(join(found, name)));
@@ -63,10 +63,10 @@ export function includesOf(file: string): ReadIncluded {
   };
 }
 
-/** Returns the path itself, or else its longest end that is beside the list: configurations are often copied from the old server. */
-function located(path: string, directory: string, open: ReadonlySet<string>): string {
+/** Falls back to the longest path suffix found next to the list, as configurations are often copied from another server. */
+function locateInclude(path: string, directory: string, open: ReadonlySet<string>): string {
   const parts = path.split('/').filter((part) => part !== '');
   const own = resolve(directory, path);
-  const beside = parts.map((_part, index) => resolve(directory, ...parts.slice(index))).filter((each) => !open.has(each));
-  return [own, ...beside].find((each) => statSync(each, { throwIfNoEntry: false }) !== undefined) ?? own;
+  const candidates = parts.map((_part, index) => resolve(directory, ...parts.slice(index))).filter((each) => !open.has(each));
+  return [own, ...candidates].find((each) => statSync(each, { throwIfNoEntry: false }) !== undefined) ?? own;
 }

@@ -16,20 +16,19 @@ interface Token {
   readonly place: string;
 }
 
-const tokenShape = /\s+|(?:#|\/\/).*|\/\*[\s\S]*?\*\/|<\?\s*include\s*"([^"\n]*)"\s*\?>|"(?:[^"\\\n]|\\.)*"|[{}[\]:,]|[\w.+-]+|(.)/g;
+const tokenPattern = /\s+|(?:#|\/\/).*|\/\*[\s\S]*?\*\/|<\?\s*include\s*"([^"\n]*)"\s*\?>|"(?:[^"\\\n]|\\.)*"|[{}[\]:,]|[\w.+-]+|(.)/g;
 
-/** The deepest nesting of objects and arrays that is read. */
-const deepest = 64;
+const maxDepth = 64;
 
-/** Returns the values of a whole configuration, or of a part that is made to be included. Throws `import.invalid`. */
+/** Parses a whole configuration or an include fragment. Throws `import.invalid`. */
 export function keaValues(text: string, source: string, list: MachineList, included: ReadIncluded): readonly KeaValue[] {
   const tokens: Token[] = [];
   const scan = (body: string, file: string): void => {
     let line = 1;
-    for (const [part, path, stray] of body.matchAll(tokenShape)) {
+    for (const [part, path, stray] of body.matchAll(tokenPattern)) {
       const place = `${file}:${line}`;
       line += part.split('\n').length - 1;
-      if (stray !== undefined) throw invalid(place, stray === '"' ? 'a quote is not closed' : `${stray} cannot stand here in Kea's JSON`);
+      if (stray !== undefined) throw invalid(place, stray === '"' ? 'a quote is not closed' : `${stray} is not allowed here in Kea's JSON`);
       if (path !== undefined) included(list, { path, place }, scan);
       else if (!/^[\s#/]/.test(part)) tokens.push({ text: part, place });
     }
@@ -46,7 +45,7 @@ function valuesOf(left: Token[], opening: Token | undefined, depth: number): rea
     const { text, place } = token;
     if (['{}', '[]'].includes(`${opening?.text}${text}`)) return values;
     if ('}]:'.includes(text)) throw invalid(place, `a ${text} that belongs to nothing`);
-    if (depth === deepest) throw invalid(place, 'brackets are nested too deeply');
+    if (depth === maxDepth) throw invalid(place, 'brackets are nested too deeply');
     if (left.at(-1)?.text === ':' && text.startsWith('"')) {
       left.pop();
       key = unquoted(text);

@@ -6,7 +6,7 @@ import { type KeaValue, keaValues } from './kea-syntax.ts';
 
 const identifiers = ['hw-address', 'client-id', 'circuit-id'];
 const foreignIdentifiers = ['duid', 'flex-id'];
-const taken = new Set([...identifiers, 'hostname', 'ip-address', 'client-classes', 'comment', 'user-context']);
+const handledKeys = new Set([...identifiers, 'hostname', 'ip-address', 'client-classes', 'comment', 'user-context']);
 
 export function importKea(text: string, source: string, included: ReadIncluded): Imported {
   const list = new MachineList();
@@ -32,7 +32,7 @@ function addReservation(list: MachineList, { place, inner }: KeaValue): void {
     list.ignored.push(`${place}: ${machine}, ${foreign === undefined ? 'a machine to be ignored' : `which is known by ${foreign} alone`}`);
     return;
   }
-  const others = [...set.keys()].filter((key) => !taken.has(key));
+  const others = [...set.keys()].filter((key) => !handledKeys.has(key));
   if (others.length > 0) list.ignored.push(`${place}: ${others.join(', ')} of ${machine}`);
   list.add(place, machine, (read) => ({
     name: list.hostName(place, textOf('hostname')),

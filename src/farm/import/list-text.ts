@@ -1,9 +1,9 @@
-// Makes text of the bytes of a list: UTF-8, UTF-16 or Windows-1252, with any line ends. Workbooks and other binary files are refused.
+// Decodes a list as UTF-8, UTF-16 or Windows-1252, with any line endings. Rejects workbooks and other binary files.
 
 import { invalid } from './imported.ts';
 import { decodeWindows1252 } from './windows-1252.ts';
 
-/** Returns the text with line feeds only, and without characters that control a terminal. Throws `import.invalid`. */
+/** Normalizes newlines and replaces control characters. Throws `import.invalid`. */
 export function listText(bytes: Buffer, source: string): string {
   const start = bytes.subarray(0, 4).toString('latin1');
   // Excel's .xlsx and LibreOffice's .ods are zip archives, .xls is an OLE file.
@@ -14,17 +14,17 @@ export function listText(bytes: Buffer, source: string): string {
   return printable(text.replace(/\r\n?/g, '\n'));
 }
 
-/** Replaces the characters that control a terminal: messages quote the values of a list. */
+/** Replaces control characters, because error messages quote the input. */
 export function printable(text: string): string {
   return text.replace(/[^\P{Cc}\t\n\f\v]/gu, '\ufffd');
 }
 
-/** Decodes by the byte-order mark. Without one a text that is not UTF-8 is taken for that of a Windows program. */
+/** Decodes by BOM. Without one, invalid UTF-8 is treated as Windows-1252. */
 function decoded(bytes: Buffer): string {
   const [first, second] = bytes;
   if (first === 0xff && second === 0xfe) return new TextDecoder('utf-16le').decode(bytes);
   if (first === 0xfe && second === 0xff) return new TextDecoder('utf-16be').decode(bytes);
-  // UTF-16 without a mark has a zero in each letter of a heading.
+  // ASCII characters in BOM-less UTF-16 have a zero byte.
   if (first !== 0 && second === 0) return new TextDecoder('utf-16le').decode(bytes);
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes);

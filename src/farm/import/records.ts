@@ -1,13 +1,13 @@
 // Reads machines from a JSON or YAML list of records, whose keys are named as the columns of a table.
 import { isMap, isScalar, isSeq, LineCounter, parseDocument, type YAMLMap, type YAMLSeq } from 'yaml';
 import { columnsOf } from './columns.ts';
-import { hasCard } from './headless.ts';
+import { startsWithMac } from './headerless.ts';
 import { type Imported, invalid, MachineList } from './imported.ts';
 import { printable } from './list-text.ts';
 import { addRow } from './row.ts';
 
-/** Keys under which inventories have the cards of a machine. */
-const cardKeys = new Set(['ports', 'interfaces', 'nics']);
+/** Keys under which inventories list a machine's NICs. */
+const nicKeys = new Set(['ports', 'interfaces', 'nics']);
 
 /** Returns undefined if the text, which is valid YAML, has no list of machines. */
 export function importRecords(text: string, source: string): Imported | undefined {
@@ -19,7 +19,7 @@ export function importRecords(text: string, source: string): Imported | undefine
   const list = new MachineList();
   const unknown = new Set<string>();
   for (const record of lists.flatMap(({ items }) => items)) {
-    if (!isMap(record) && !(isScalar(record) && hasCard(textOf(record)))) {
+    if (!isMap(record) && !(isScalar(record) && startsWithMac(textOf(record)))) {
       throw invalid(source, 'expected names with values, or records such as {"name": "n1", "mac": "52:54:00:12:34:56"}');
     }
     const fields = isMap(record) ? fieldsOf(record) : [['mac', textOf(record)] as const];
@@ -31,9 +31,9 @@ export function importRecords(text: string, source: string): Imported | undefine
   return list;
 }
 
-/** Returns the lists below any keys that have records with a MAC address. The `vars` of farm's own nodes may have such lists, too. */
+/** Recursively finds lists of records with a MAC address, skipping node `vars`. */
 function listsIn(value: unknown): readonly YAMLSeq[] {
-  if (isMap(value)) return value.items.flatMap((pair) => (cardKeys.has(textOf(pair.key)) || textOf(pair.key) === 'vars' ? [] : listsIn(pair.value)));
+  if (isMap(value)) return value.items.flatMap((pair) => (nicKeys.has(textOf(pair.key)) || textOf(pair.key) === 'vars' ? [] : listsIn(pair.value)));
   const hasMac = (record: unknown): boolean => isMap(record) && columnsOf(fieldsOf(record).map(([key]) => key)).includes('mac');
   return isSeq(value) && value.items.some(hasMac) ? [value] : [];
 }
@@ -42,21 +42,21 @@ type Field = readonly [key: string, value: string];
 
 function fieldsOf(record: YAMLMap): readonly Field[] {
   return record.items.flatMap(({ key, value }): readonly Field[] =>
-    cardKeys.has(textOf(key)) && isSeq(value) ? cardFields(value) : [[textOf(key), textOf(value)]],
+    nicKeys.has(textOf(key)) && isSeq(value) ? nicFields(value) : [[textOf(key), textOf(value)]],
   );
 }
 
-/** Returns the MAC addresses of a list of cards, and the IP address of the first. The card of a management controller boots nothing. */
-function cardFields({ items }: YAMLSeq): readonly Field[] {
-  const cards = items.flatMap((card) => {
-    if (!isMap(card)) return hasCard(textOf(card)) ? [{ mac: textOf(card), ip: '' }] : [];
-    const values = card.items.map(({ value }) => textOf(value));
+/** Returns the NICs' MAC addresses and the first NIC's IP address, skipping BMCs. */
+function nicFields({ items }: YAMLSeq): readonly Field[] {
+  const nics = items.flatMap((nic) => {
+    if (!isMap(nic)) return startsWithMac(textOf(nic)) ? [{ mac: textOf(nic), ip: '' }] : [];
+    const values = nic.items.map(({ value }) => textOf(value));
     // Ironic calls the MAC address of a port `address`.
-    const columns = columnsOf(card.items.map(({ key, value }) => (textOf(key) === 'address' && hasCard(textOf(value)) ? 'mac' : textOf(key))));
+    const columns = columnsOf(nic.items.map(({ key, value }) => (textOf(key) === 'address' && startsWithMac(textOf(value)) ? 'mac' : textOf(key))));
     const [mac = '', ip = ''] = [values[columns.indexOf('mac')], values[columns.indexOf('ip')]];
-    return mac === '' || card.get('bmc') === true ? [] : [{ mac, ip }];
+    return mac === '' || nic.get('bmc') === true ? [] : [{ mac, ip }];
   });
-  return Object.entries({ mac: cards.map(({ mac }) => mac).join('|'), ip: cards[0]?.ip ?? '' }).filter(([, value]) => value !== '');
+  return Object.entries({ mac: nics.map(({ mac }) => mac).join('|'), ip: nics[0]?.ip ?? '' }).filter(([, value]) => value !== '');
 }
 
 /** Returns the text of a value as it is written: YAML would take 007 for 7. */

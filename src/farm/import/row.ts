@@ -1,28 +1,28 @@
-// Makes a machine of a row of a table, or of a record with the same keys.
+// Converts a table row or record to a machine.
 import type { Mac } from '../../base/addresses.ts';
 import { isFactoryUuid, parseClientId, parseUuid } from '../config/identifiers.ts';
 import type { Column } from './columns.ts';
 import type { Row } from './csv-rows.ts';
-import { cardTexts, importedAddress, importedMac, type MachineList, tagNames, wrongValue } from './imported.ts';
+import { splitMacCell, importedAddress, importedMac, type MachineList, tagNames, wrongValue } from './imported.ts';
 
 /** Adds the machine of a row. Columns that are undefined are left out. */
 export function addRow(list: MachineList, row: Row, columns: readonly (Column | undefined)[], source: string): void {
   const cell = cellsOf(row, columns);
   const place = `${source}:${row.line}`;
-  const [card, ...others] = cardTexts(cell('mac') ?? '');
+  const [firstMac, ...others] = splitMacCell(cell('mac') ?? '');
   const uuid = cell('uuid');
-  const isShared = isFactoryUuid(uuid ?? '') && (card ?? cell('client_id')) !== undefined;
+  const isShared = isFactoryUuid(uuid ?? '') && (firstMac ?? cell('client_id')) !== undefined;
   if (isShared) list.ignored.push(`${place}: the GUID ${uuid}, which many boards share`);
-  if (card !== undefined && columns.includes('name') && cell('name') === undefined) {
-    list.notes.push(`${place}: ${card} has no name, and counts as a machine of its own; several cards of one machine belong in one cell`);
+  if (firstMac !== undefined && columns.includes('name') && cell('name') === undefined) {
+    list.notes.push(`${place}: ${firstMac} has no name, and counts as a machine of its own; several NICs of one machine belong in one cell`);
   }
-  list.add(place, cell('name') ?? card, (value) => {
+  list.add(place, cell('name') ?? firstMac, (value) => {
     const count = row.cells.findLastIndex((text) => text.trim() !== '') + 1;
     if (count > columns.length) value(`${count} values for ${columns.length} columns`, refuseRow);
     return {
       name: list.hostName(place, cell('name')),
       id: value(cell('id'), nodeId),
-      mac: value(card, cardInCell),
+      mac: value(firstMac, parseMacCell),
       otherMacs: others.flatMap((text) => value(text, importedMac) ?? []),
       address: value(cell('ip'), importedAddress),
       profile: cell('profile'),
@@ -34,12 +34,12 @@ export function addRow(list: MachineList, row: Row, columns: readonly (Column | 
 }
 
 /** Reads a MAC address, and names the cause if a spreadsheet took it for a number. */
-function cardInCell(text: string): Mac {
+function parseMacCell(text: string): Mac {
   if (!/^(?:\d(?:\.\d+)?E\+\d+|\d{8,11})$/i.test(text)) return importedMac(text);
   throw wrongValue(`${text} is a number, not a MAC address`, 'a spreadsheet may have dropped digits: format the column as text, and enter it again');
 }
 
-/** Returns the groups of FOG's `groups:a|b;snapins:c` as tags. A backslash makes a sign part of a name. */
+/** Converts FOG's `groups:a|b;snapins:c` to tags. A backslash escapes a character. */
 function fogGroups(associations: string): readonly string[] {
   const [, groups = ''] = /(?:^|;)groups:([^;]*)/.exec(associations.replace(/\\./g, '-')) ?? [];
   return tagNames(groups.split('|'));
@@ -49,7 +49,7 @@ function refuseRow(why: string): never {
   throw wrongValue(why, 'put a value that has the separator in quotes');
 }
 
-/** Words that lists have in place of a value. */
+/** Placeholders for missing values. */
 const noValue = /^(?:n\/?a|none|null|unknown|\?+)$/i;
 const noAddress = /^(?:n\/?a|none|null|unknown|\?+|dhcp|dynamic|auto|automatic|0\.0\.0\.0)$/i;
 
@@ -64,7 +64,7 @@ function cellsOf({ cells }: Row, columns: readonly (Column | undefined)[]): Cell
   };
 }
 
-/** Takes away the marks that keep a spreadsheet from reading text as a number: ="007" and '007. */
+/** Strips spreadsheet text markers: ="007" and '007. */
 function bareText(cell: string): string {
   return cell.trim().replace(/^="(.*)"$|^'([^']*)'?$/, '$1$2');
 }

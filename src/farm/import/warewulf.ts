@@ -1,6 +1,6 @@
-// Reads machines from the nodes.conf of Warewulf 4.0 to 4.7. Profiles become tags, because profiles of farm are another thing.
+// Imports the nodes.conf of Warewulf 4.0 to 4.7. Its profiles differ from farm's and become tags.
 import { type Imported, importedAddress, importedMac, MachineList, tagNames } from './imported.ts';
-import { type Fields, mapOf, nodesOf, placesOf, plain } from './yaml-fields.ts';
+import { type Fields, mapOf, nodesOf, nodeLocator, parsePlainYaml } from './yaml-fields.ts';
 
 interface Device {
   readonly label: string;
@@ -10,8 +10,8 @@ interface Device {
 
 export function importWarewulf(text: string, source: string): Imported {
   const list = new MachineList();
-  const placeOf = placesOf(text, source);
-  const file = mapOf(plain(text, source), source);
+  const placeOf = nodeLocator(text, source);
+  const file = mapOf(parsePlainYaml(text, source), source);
   const defined = mapOf(file['nodeprofiles'] ?? {}, source);
   const profileOf = (name: string): Fields => mapOf(Object.hasOwn(defined, name) ? (defined[name] ?? {}) : {}, `${source}: ${name}`);
   for (const [name, value] of Object.entries(nodesOf(file, source))) {
@@ -21,27 +21,27 @@ export function importWarewulf(text: string, source: string): Imported {
     // A later profile takes precedence over an earlier one, and the node over all.
     const layers = [...profiles.map(profileOf), fields];
     const devices = devicesOf(layers, place);
-    const { cards, bond } = bootDevices(devices, primaryLabel(layers, devices));
-    if (cards.length === 0) {
+    const { cards: nics, bond } = bootDevices(devices, primaryLabel(layers, devices));
+    if (nics.length === 0) {
       list.ignored.push(`${place}: ${name} has no network device with hwaddr`);
       continue;
     }
     for (const device of devices) {
-      const isUsed = device === bond || cards.includes(device);
-      if (!isUsed && (given(device.fields['hwaddr']) ?? addressOf(device)) !== undefined)
+      const isUsed = device === bond || nics.includes(device);
+      if (!isUsed && (definedText(device.fields['hwaddr']) ?? addressOf(device)) !== undefined)
         list.ignored.push(`${place}: ${name}: network device ${device.label}`);
     }
     list.add(place, name, (read) => ({
       name: list.hostName(place, name),
-      otherMacs: cards.flatMap((card) => read(given(card.fields['hwaddr']), importedMac) ?? []),
-      address: read(addressOf(cards[0]) ?? addressOf(bond), importedAddress),
+      otherMacs: nics.flatMap((nic) => read(definedText(nic.fields['hwaddr']), importedMac) ?? []),
+      address: read(addressOf(nics[0]) ?? addressOf(bond), importedAddress),
       tags: tagNames(profiles.filter((profile) => profile !== 'default')),
     }));
   }
   return list;
 }
 
-/** Returns the profiles of a node, each behind those that it has itself. `~name` takes a profile away. */
+/** Returns a node's profiles, each after those it includes. `~name` removes one. */
 function profilesOf(node: Fields, profileOf: (name: string) => Fields): readonly string[] {
   const seen = new Set<string>();
   const expand = ({ profiles }: Fields): readonly string[] =>
@@ -66,30 +66,30 @@ function devicesOf(layers: readonly Fields[], place: string): readonly Device[] 
 
 /** Returns the label of the primary device. Older versions mark the device itself, by `primary` or `default`. */
 function primaryLabel(layers: readonly Fields[], devices: readonly Device[]): string {
-  const named = layers.map((layer) => given(layer['primary network']));
+  const named = layers.map((layer) => definedText(layer['primary network']));
   const marked = devices.find(({ fields }) => /^(?:true|yes)$/i.test(String(fields['primary'] ?? fields['default'])));
   return named.at(-1) ?? marked?.label ?? named.findLast((label) => label !== undefined) ?? 'default';
 }
 
-/** Returns the cards that may boot the machine: the primary one, or all ports of its bond, which has their address. */
+/** Returns the bootable NICs: the primary, or all ports of its bond, which holds the address. */
 function bootDevices(devices: readonly Device[], label: string): { readonly cards: readonly Device[]; readonly bond: Device | undefined } {
-  // InfiniBand cards are left out: their hardware addresses have 20 bytes, and farm boots no machine by them.
+  // Skip InfiniBand: farm cannot boot over it, and its addresses have 20 bytes.
   const ethernet = devices.filter(({ fields }) => String(fields['type']).toLowerCase() !== 'infiniband');
-  const cards = ethernet.filter(({ fields }) => given(fields['hwaddr']) !== undefined);
+  const nics = ethernet.filter(({ fields }) => definedText(fields['hwaddr']) !== undefined);
   const masterOf = ({ tags: { master } }: Device): Device | undefined => ethernet.find((each) => (each.fields['device'] ?? each.label) === master);
-  const primary = ethernet.find((device) => device.label === label) ?? cards[0];
+  const primary = ethernet.find((device) => device.label === label) ?? nics[0];
   if (primary === undefined) return { cards: [], bond: undefined };
   const bond = masterOf(primary) ?? primary;
-  const ports = [...cards.filter((card) => card === primary), ...cards.filter((card) => card !== primary && masterOf(card) === bond)];
-  return { cards: ports.length > 0 ? ports : cards.slice(0, 1), bond };
+  const ports = [...nics.filter((nic) => nic === primary), ...nics.filter((nic) => nic !== primary && masterOf(nic) === bond)];
+  return { cards: ports.length > 0 ? ports : nics.slice(0, 1), bond };
 }
 
 /** Returns the address of a network device. Warewulf 4.4 and older have it with the prefix length in `ipcidr`. */
 function addressOf(device: Device | undefined): string | undefined {
-  return given(device?.fields['ipaddr']) ?? given(device?.fields['ipcidr']);
+  return definedText(device?.fields['ipaddr']) ?? definedText(device?.fields['ipcidr']);
 }
 
-/** Returns a text that is set. `wwctl` writes UNDEF for values that are not. */
-function given(value: unknown): string | undefined {
+/** `wwctl` writes UNDEF for unset values. */
+function definedText(value: unknown): string | undefined {
   return typeof value === 'number' || (typeof value === 'string' && value !== '' && value !== 'UNDEF') ? String(value) : undefined;
 }

@@ -3,7 +3,7 @@ import { type Imported, importedAddress, importedMac, MachineList, tagNames } fr
 import { stanzaObjects, tableObjects, type XcatObject } from './xcat-objects.ts';
 import { valueFor } from './xcat-pattern.ts';
 
-const taken = new Set(['objtype', 'mac', 'ip', 'groups', 'disable']);
+const handledKeys = new Set(['objtype', 'mac', 'ip', 'groups', 'disable']);
 
 /** Values of `nodetype` and `hwtype` for the equipment that xCAT keeps among its nodes. */
 const equipment = new Set(['switch', 'pdu', 'bmc', 'fsp', 'bpa', 'hmc', 'cmm', 'mm']);
@@ -12,24 +12,24 @@ export function importXcat(text: string, source: string): Imported {
   const list = new MachineList();
   const objects = /^"?#node"?,/m.test(text) ? tableObjects(text, source, list) : stanzaObjects(text, source);
   // Tables have rows for groups among those for nodes.
-  const groupNames = new Set(objects.flatMap((object) => wordsOf(object, 'groups')));
+  const groupNames = new Set(objects.flatMap((object) => listAttribute(object, 'groups')));
   const typeOf = ({ name, attributes }: XcatObject): string =>
     attributes.get('objtype') ?? (groupNames.has(name) && !attributes.has('groups') ? 'group' : 'node');
   const groups = new Map(objects.filter((object) => typeOf(object) === 'group').map((group) => [group.name, group]));
-  const members = [...groups.values()].map((group) => ({ group: group.name, names: new Set(wordsOf(group, 'members')) }));
+  const members = [...groups.values()].map((group) => ({ group: group.name, names: new Set(listAttribute(group, 'members')) }));
   const nodes = objects.filter((object) => typeOf(object) === 'node');
   for (const node of nodes) {
     const listing = members.filter(({ names }) => names.has(node.name)).map(({ group }) => group);
-    addNode(list, node, [...wordsOf(node, 'groups'), ...listing], groups);
+    addNode(list, node, [...listAttribute(node, 'groups'), ...listing], groups);
   }
-  const others = new Set(nodes.flatMap(({ attributes }) => [...attributes.keys()].filter((key) => !taken.has(key))));
+  const others = new Set(nodes.flatMap(({ attributes }) => [...attributes.keys()].filter((key) => !handledKeys.has(key))));
   if (others.size > 0) list.ignored.push(`attributes ${[...others].join(', ')}`);
   return list;
 }
 
 function addNode(list: MachineList, node: XcatObject, memberOf: readonly string[], groups: ReadonlyMap<string, XcatObject>): void {
   const { name, place } = node;
-  const kind = [...wordsOf(node, 'nodetype'), ...wordsOf(node, 'hwtype')].find((word) => equipment.has(word));
+  const kind = [...listAttribute(node, 'nodetype'), ...listAttribute(node, 'hwtype')].find((word) => equipment.has(word));
   if (kind !== undefined) {
     list.ignored.push(`${place}: ${name}, whose type is ${kind}`);
     return;
@@ -37,20 +37,20 @@ function addNode(list: MachineList, node: XcatObject, memberOf: readonly string[
   const holders = [node, ...memberOf.flatMap((group) => groups.get(group) ?? [])];
   const attribute = (key: string): string | undefined => holders.find(({ attributes }) => attributes.has(key))?.attributes.get(key);
   list.add(place, name, (read) => ({
-    name: name === '__hostname__' ? undefined : list.hostName(place, name), // nodeimport(1) chooses a name for this word
-    otherMacs: read(attribute('mac'), (text) => cardsOf(name, valueFor(name, text)).map(importedMac)),
+    name: name === '__hostname__' ? undefined : list.hostName(place, name), // placeholder that nodeimport(1) replaces
+    otherMacs: read(attribute('mac'), (text) => parseMacList(name, valueFor(name, text)).map(importedMac)),
     address: read(attribute('ip'), (text) => importedAddress(valueFor(name, text))),
     tags: tagNames(memberOf.filter((group) => group !== 'all')),
   }));
 }
 
 /** Returns the addresses of `MAC!host|MAC!host`, first those that have the node's own name. */
-function cardsOf(name: string, text: string): readonly string[] {
-  const cards = text.split('|').map((card) => card.split('!'));
+function parseMacList(name: string, text: string): readonly string[] {
+  const nics = text.split('|').map((nic) => nic.split('!'));
   const rank = ([, host = name]: readonly string[]): number => Number(host !== name);
-  return cards.sort((a, b) => rank(a) - rank(b)).map(([card = '']) => card);
+  return nics.sort((a, b) => rank(a) - rank(b)).map(([nic = '']) => nic);
 }
 
-function wordsOf({ attributes }: XcatObject, key: string): readonly string[] {
+function listAttribute({ attributes }: XcatObject, key: string): readonly string[] {
   return attributes.get(key)?.match(/[^\s,]+/g) ?? [];
 }

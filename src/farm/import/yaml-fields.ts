@@ -1,11 +1,11 @@
-// Reads a YAML or JSON list that has its nodes by name, and finds the line of each.
+// Parses a YAML or JSON map of nodes and finds each node's line.
 import { readYaml } from '../../base/yaml-file.ts';
 import { keepSpelling } from '../../base/yaml-value.ts';
 import { invalid, notImported } from './imported.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-export function plain(text: string, source: string): unknown {
+export function parsePlainYaml(text: string, source: string): unknown {
   const file = readYaml(text, source, (data) => ({ data }), keepSpelling);
   if (file.kind !== 'data') throw notImported(file.message);
   return file.data;
@@ -22,7 +22,7 @@ export function mapOf(value: unknown, place: string): Fields {
 }
 
 /** Returns a function that gives the file and line of a node, or the file alone if the node has no line of its own. */
-export function placesOf(text: string, source: string): (name: string) => string {
+export function nodeLocator(text: string, source: string): (name: string) => string {
   const lines = text.split('\n');
   const start = lines.findIndex((line) => /^\s*["']?nodes["']?\s*:/.test(line)) + 1;
   const numbers = new Map<string, number>();

@@ -1,29 +1,29 @@
 // Reads machines from YAML or JSON: the output of `farm node export`, or a list of records.
 import { parseClientId, parseUuid } from '../config/identifiers.ts';
-import { nodeShape } from '../config/schema.ts';
+import { nodeSchema } from '../config/schema.ts';
 import type { NodeChange } from '../edit/nodes-text.ts';
-import { hasCard } from './headless.ts';
+import { startsWithMac } from './headerless.ts';
 import { type Imported, importedAddress, importedMac, type ListedNode, MachineList, type ReadValue, wrongValue } from './imported.ts';
 import { importRecords } from './records.ts';
-import { type Fields, mapOf, nodesOf, placesOf, plain } from './yaml-fields.ts';
+import { type Fields, mapOf, nodesOf, nodeLocator, parsePlainYaml } from './yaml-fields.ts';
 
 export function importYaml(text: string, source: string): Imported {
-  const data = plain(text, source);
+  const data = parsePlainYaml(text, source);
   const records = importRecords(text, source);
   if (records !== undefined) return records;
   const list = new MachineList();
-  const placeOf = placesOf(text, source);
+  const placeOf = nodeLocator(text, source);
   for (const [name, value] of Object.entries(nodesOf(mapOf(data, source), source))) {
-    const fields = typeof value === 'string' && hasCard(value) ? { mac: value } : mapOf(value, placeOf(name));
+    const fields = typeof value === 'string' && startsWithMac(value) ? { mac: value } : mapOf(value, placeOf(name));
     list.add(placeOf(name), name, (read) => ownNode(name, fields, read));
   }
   return list;
 }
 
-/** Reads a node as farm.yaml has it. Further keys are taken over as they are. */
+/** Parses a node in farm.yaml format, passing extra keys through. */
 function ownNode(name: string, fields: Fields, read: ReadValue): ListedNode {
-  const { id, mac: cards, ip, profile, tags, uuid, client_id: clientId, ...extra } = fields;
-  const [card, ...otherCards] = Array.isArray(cards) ? cards : [cards];
+  const { id, mac: macs, ip, profile, tags, uuid, client_id: clientId, ...extra } = fields;
+  const [firstMac, ...remainingMacs] = Array.isArray(macs) ? macs : [macs];
   const parsed = <Value>(key: string, value: unknown, parse: (text: string) => Value | undefined): Value | undefined =>
     read(value === undefined ? undefined : key, () => {
       if (typeof value !== 'string') throw wrongValue(`${key} has to be text`, 'put it in quotes');
@@ -37,8 +37,8 @@ function ownNode(name: string, fields: Fields, read: ReadValue): ListedNode {
       if (typeof id !== 'number') throw wrongValue('id has to be a number', 'take its quotes away');
       return id;
     }),
-    mac: parsed('mac', card, importedMac),
-    otherMacs: otherCards.flatMap((other) => parsed('mac', other, importedMac) ?? []),
+    mac: parsed('mac', firstMac, importedMac),
+    otherMacs: remainingMacs.flatMap((other) => parsed('mac', other, importedMac) ?? []),
     address: parsed('ip', ip, importedAddress),
     profile: parsed('profile', profile, (text) => text),
     tags: read(tags === undefined ? undefined : 'tags', () => {
@@ -48,7 +48,7 @@ function ownNode(name: string, fields: Fields, read: ReadValue): ListedNode {
     uuid: parsed('uuid', uuid, parseUuid),
     clientId: parsed('client_id', clientId, parseClientId),
     // A wrong port is reported with the other keys of `extra`.
-    relayPort: nodeShape.shape.relay_port.safeParse(extra['relay_port']).data,
+    relayPort: nodeSchema.shape.relay_port.safeParse(extra['relay_port']).data,
     extra: Object.keys(extra).length === 0 ? undefined : (extra satisfies NodeChange),
   };
 }

@@ -1,41 +1,39 @@
-// Finds the jobs of all nodes for `farm job`, and carries out its orders.
-// Their homes are asked at this moment. The place of checkpoints tells of jobs that nobody runs.
+// Implements `farm job` by querying home nodes. Jobs that are not running are found in the checkpoint store.
 
-import { FarmError, sentence, WireError } from '../../base/errors.ts';
-import { fields, list, oneOf, perhaps, present, readJson, text, texts, whole } from '../../base/fields.ts';
+import { FarmError, errorMessage, WireError } from '../../base/errors.ts';
+import { fields, list, oneOf, optionalField, omitUndefined, readJson, text, texts, integer } from '../../base/fields.ts';
 import { inParallel } from '../../base/in-parallel.ts';
-import type { HttpAnswer } from '../../boot/http/answers.ts';
+import type { HttpResponse } from '../../boot/http/responses.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
-import { keyOf } from '../../cluster/formats/checkpoint.ts';
-import { openStore, type Store } from '../../cluster/formats/checkpoint-store.ts';
+import { checkpointKeyOf } from '../../cluster/formats/checkpoint.ts';
+import { openCheckpointStore, type CheckpointStore } from '../../cluster/formats/checkpoint-store.ts';
 import type { MemberState } from '../../cluster/members.ts';
 import type { JobSpec } from '../../cluster/messages/job-spec.ts';
 import {
   checkpointsPath,
   type JobListed,
-  type JobQuestion,
-  type Made,
+  type JobRequest,
+  type CheckpointSummary,
   readJobList,
-  readListed,
-  readMade,
-  readWhere,
+  readListedJob,
+  readCheckpointSummary,
+  readNodeReply,
 } from '../../cluster/messages/server/jobs.ts';
 import { sharedDirectory } from '../config/directory.ts';
 import type { Farm, Node } from '../config/farm.ts';
 
-/** The resource of the control socket that takes the orders of `farm job`. */
+/** Control socket endpoint. */
 export const jobsPath = '/jobs';
 
-/** Number of nodes that are asked at once. */
-const atOnce = 32;
-export const listPatience = 10_000;
-/** Time limit in milliseconds for a checkpoint of much memory, or for a job that is restored on an old machine. */
-export const actPatience = 180_000;
-/** Signals of somebody who wants a job to be over. If the job does not run, they remove its checkpoints. */
-const ending: ReadonlySet<string> = new Set(['SIGTERM', 'SIGKILL']);
+const maxConcurrentQueries = 32;
+export const listTimeoutMs = 10_000;
+/** Allows for large checkpoints and restores on old machines. */
+export const actionTimeoutMs = 180_000;
+/** For a job that is not running, these remove its checkpoints. */
+const terminatingSignals: ReadonlySet<string> = new Set(['SIGTERM', 'SIGKILL']);
 
 /** A job that no home lists: `lost`, its home is gone; `silent`, its home did not answer; `ended`, it was restored without a terminal, and has ended. */
-export interface JobLeft {
+export interface UnlistedJob {
   readonly id: string;
   /** The job's first id, as in `JobListed`. */
   readonly origin?: string;
@@ -47,55 +45,55 @@ export interface JobLeft {
   readonly status?: number;
   /** The file on the server with the job's output since it was restored, if no terminal was open for it. */
   readonly output?: string;
-  readonly checkpoint?: Made;
+  readonly checkpoint?: CheckpointSummary;
 }
 
-export interface JobsSeen {
+export interface JobOverview {
   readonly jobs: readonly JobListed[];
-  readonly left: readonly JobLeft[];
+  readonly left: readonly UnlistedJob[];
   /** Nodes that are up and did not answer, and why. */
   readonly silent: readonly { readonly node: string; readonly reason: string }[];
 }
 
-/** The answer to `checkpoint`: the job's new checkpoint. */
-export interface JobSaved extends Made {
+/** Reply to `checkpoint`. */
+export interface JobSaved extends CheckpointSummary {
   readonly job: string;
 }
 
-/** The answer to `restart`, with the name of the node that has the job now. */
+/** Reply to `restart`, naming the job's new node. */
 export interface JobRestarted {
   readonly job: string;
   readonly node: string;
 }
 
-/** The answer to `kill`: the job got the signal, or it did not run and its checkpoints are removed. */
+/** Reply to `kill`: the job was signalled, or was not running and lost its checkpoints. */
 export interface JobKilled {
   readonly job: string;
   readonly done: 'told' | 'removed';
 }
 
-/** The server's answer to an order, or the error that it or an agent reports. */
+/** A result, or an error from the server or an agent. */
 export type JobReply<Answer> =
   | { readonly ok: Answer }
   | { readonly error: { readonly code: string; readonly message: string; readonly hint?: string | undefined } };
 
-/** No limit: an answer of this machine's own server may list any number of jobs, with command lines of any length. */
+/** Replies from the local server have no size limit. */
 const all = Number.POSITIVE_INFINITY;
 
-/** Throws `WireError` `shape`, as do the readers of the answers below. */
+/** Throws `WireError` `shape`, as do the parsers below. */
 export function readJobReply<Answer>(value: unknown, read: (value: unknown) => Answer): JobReply<Answer> {
   const from = fields(value, 'the answer');
   if (from.has('ok')) return { ok: read(from.get('ok')) };
   const error = fields(from.get('error'), 'error');
-  const hint = perhaps(error, 'hint', (given, name) => text(given, name, all));
+  const hint = optionalField(error, 'hint', (given, name) => text(given, name, all));
   return { error: { code: text(error, 'code'), message: text(error, 'message', all), hint } };
 }
 
-export function readJobsSeen(value: unknown): JobsSeen {
+export function readJobOverview(value: unknown): JobOverview {
   const from = fields(value, 'the jobs');
   return {
-    jobs: list(from, 'jobs', all, readListed),
-    left: list(from, 'left', all, readLeft),
+    jobs: list(from, 'jobs', all, readListedJob),
+    left: list(from, 'left', all, readUnlistedJob),
     silent: list(from, 'silent', all, (item) => {
       const node = fields(item, 'a silent node');
       return { node: text(node, 'node'), reason: text(node, 'reason', all) };
@@ -103,26 +101,26 @@ export function readJobsSeen(value: unknown): JobsSeen {
   };
 }
 
-function readLeft(value: unknown): JobLeft {
+function readUnlistedJob(value: unknown): UnlistedJob {
   const from = fields(value, 'a job');
   const optional = {
-    origin: perhaps(from, 'origin', text),
-    status: perhaps(from, 'status', whole),
-    output: perhaps(from, 'output', text),
-    checkpoint: perhaps(from, 'checkpoint', (job, name) => readMade(job.get(name))),
+    origin: optionalField(from, 'origin', text),
+    status: optionalField(from, 'status', integer),
+    output: optionalField(from, 'output', text),
+    checkpoint: optionalField(from, 'checkpoint', (job, name) => readCheckpointSummary(job.get(name))),
   };
   return {
     id: text(from, 'id'),
-    home: whole(from, 'home'),
-    uid: whole(from, 'uid'),
+    home: integer(from, 'home'),
+    uid: integer(from, 'uid'),
     args: texts(from, 'args', all, all),
     state: oneOf(from, 'state', ['lost', 'silent', 'ended']),
-    ...present(optional),
+    ...omitUndefined(optional),
   };
 }
 
 export function readJobSaved(value: unknown): JobSaved {
-  return { job: text(fields(value, 'a checkpoint'), 'job'), ...readMade(value) };
+  return { job: text(fields(value, 'a checkpoint'), 'job'), ...readCheckpointSummary(value) };
 }
 
 export function readJobRestarted(value: unknown): JobRestarted {
@@ -135,20 +133,20 @@ export function readJobKilled(value: unknown): JobKilled {
   return { job: text(from, 'job'), done: oneOf(from, 'done', ['told', 'removed']) };
 }
 
-export type JobOrder =
+export type JobCommand =
   | { readonly ask: 'list' }
   | { readonly ask: 'checkpoint'; readonly job: string }
   | { readonly ask: 'restart'; readonly job: string; readonly node?: string | undefined }
   | { readonly ask: 'kill'; readonly job: string; readonly signal: string };
 
-function readJobOrder(value: unknown): JobOrder {
+function readJobCommand(value: unknown): JobCommand {
   const from = fields(value, 'an order');
   const ask = oneOf(from, 'ask', ['list', 'checkpoint', 'restart', 'kill']);
   if (ask === 'list') return { ask };
   const job = text(from, 'job');
   if (ask === 'checkpoint') return { ask, job };
   if (ask === 'kill') return { ask, job, signal: text(from, 'signal') };
-  const node = perhaps(from, 'node', text);
+  const node = optionalField(from, 'node', text);
   return { ask, job, node };
 }
 
@@ -156,75 +154,75 @@ export interface JobsOptions {
   readonly farm: () => Farm;
   /** Returns the names of the nodes whose agents report. */
   readonly up: () => ReadonlySet<string>;
-  /** Returns what the cluster says of the node with this id. */
-  readonly word: (id: number) => MemberState | undefined;
-  readonly ask: (node: Node, question: JobQuestion, patience: number) => Promise<unknown>;
+  /** Returns a node's gossip state. */
+  readonly memberState: (id: number) => MemberState | undefined;
+  readonly ask: (node: Node, request: JobRequest, timeoutMs: number) => Promise<unknown>;
 }
 
-/** Answers the control socket. Faults of the asker go into the answer and are not thrown. */
-export async function onJobs({ method, body }: HttpRequest, options: JobsOptions): Promise<HttpAnswer> {
+/** Control socket handler. Client errors are returned, not thrown. */
+export async function onJobs({ method, body }: HttpRequest, options: JobsOptions): Promise<HttpResponse> {
   if (method !== 'POST') return { kind: 'error', status: 405, message: 'questions about jobs are posted' };
   try {
-    return { kind: 'json', value: { ok: await carryOut(readJson((body ?? Buffer.alloc(0)).toString(), readJobOrder), options) } };
+    return { kind: 'json', value: { ok: await executeCommand(readJson((body ?? Buffer.alloc(0)).toString(), readJobCommand), options) } };
   } catch (error) {
     if (error instanceof FarmError) return { kind: 'json', value: { error: { code: error.code, message: error.message, hint: error.hint } } };
-    if (error instanceof WireError) return { kind: 'error', status: 400, message: sentence(error) };
+    if (error instanceof WireError) return { kind: 'error', status: 400, message: errorMessage(error) };
     throw error;
   }
 }
 
-async function carryOut(order: JobOrder, options: JobsOptions): Promise<JobsSeen | JobSaved | JobRestarted | JobKilled> {
-  const seen = await look(options);
-  if (order.ask === 'list') return seen;
+async function executeCommand(command: JobCommand, options: JobsOptions): Promise<JobOverview | JobSaved | JobRestarted | JobKilled> {
+  const seen = await collectJobs(options);
+  if (command.ask === 'list') return seen;
   const { farm, ask } = options;
-  const found = await askedAtHome(findJob(seen, order.job), order.ask, options);
+  const found = await confirmWithHome(findJob(seen, command.job), command.ask, options);
   const home = farm().nodes.find(({ id }) => id === found.home);
   const known = 'node' in found && home !== undefined;
   if (!known && found.state === 'silent')
     throw new FarmError('job.silent', `the home of job ${found.id} does not answer`, 'farm status shows whether it is up');
-  switch (order.ask) {
+  switch (command.ask) {
     case 'checkpoint':
-      if (!known) throw new FarmError('job.lost', `job ${found.id} does not run`, 'farm job restart makes it again');
-      return { job: found.id, ...readMade(await ask(home, { ask: 'checkpoint', job: found.id }, actPatience)) };
+      if (!known) throw new FarmError('job.lost', `job ${found.id} does not run`, 'farm job restart restores it');
+      return { job: found.id, ...readCheckpointSummary(await ask(home, { ask: 'checkpoint', job: found.id }, actionTimeoutMs)) };
     case 'restart':
-      return known ? await back(found.id, home, order.node, options) : await again(found, order.node, options);
+      return known ? await rollBackJob(found.id, home, command.node, options) : await restoreLostJob(found, command.node, options);
     case 'kill':
-      if (known) await ask(home, { ask: 'kill', job: found.id, signal: order.signal }, listPatience);
-      else if (!ending.has(order.signal))
+      if (known) await ask(home, { ask: 'kill', job: found.id, signal: command.signal }, listTimeoutMs);
+      else if (!terminatingSignals.has(command.signal))
         throw new FarmError(
           'job.lost',
-          `job ${found.id} does not run, so nothing takes ${order.signal}`,
+          `job ${found.id} does not run, so nothing takes ${command.signal}`,
           'farm job kill without --signal removes its checkpoints',
         );
-      else await storeOf(farm()).remove(keyOf(found));
+      else await storeOf(farm()).remove(checkpointKeyOf(found));
       return { job: found.id, done: known ? 'told' : 'removed' };
   }
 }
 
-/** Asks the home of a job that seems lost: the agent there may be too busy to report, or farm serve may have been away. */
-async function askedAtHome(found: JobListed | JobLeft, ask: JobOrder['ask'], options: JobsOptions): Promise<JobListed | JobLeft> {
+/** Queries the home of a seemingly lost job: its agent may be too busy to report, or farm serve may have been down. */
+async function confirmWithHome(found: JobListed | UnlistedJob, ask: JobCommand['ask'], options: JobsOptions): Promise<JobListed | UnlistedJob> {
   const home = options.farm().nodes.find(({ id }) => id === found.home);
   if (found.state !== 'lost' || home === undefined) return found;
-  const there = findJob(await look({ ...options, up: () => new Set([home.name]) }), found.id);
-  // A restart needs no word from the cluster: the node that makes a job again sees to it that the job does not run twice.
-  const isGone = ask === 'restart' || ['dead', 'left'].includes(options.word(home.id) ?? 'unknown');
+  const there = findJob(await collectJobs({ ...options, up: () => new Set([home.name]) }), found.id);
+  // A restart needs no gossip confirmation: the restoring node prevents duplicates.
+  const isGone = ask === 'restart' || ['dead', 'left'].includes(options.memberState(home.id) ?? 'unknown');
   return there.state === 'silent' && isGone ? found : there;
 }
 
 /** Takes a running job back to its last checkpoint. */
-async function back(job: string, home: Node, to: string | undefined, { farm, ask }: JobsOptions): Promise<JobRestarted> {
+async function rollBackJob(job: string, home: Node, to: string | undefined, { farm, ask }: JobsOptions): Promise<JobRestarted> {
   const node = to === undefined ? undefined : nodeNamed(farm(), to);
-  const at = readWhere(await ask(home, { ask: 'restart', job, node: node?.id }, actPatience));
+  const at = readNodeReply(await ask(home, { ask: 'restart', job, node: node?.id }, actionTimeoutMs));
   return { job, node: farm().nodes.find(({ id }) => id === at)?.name ?? String(at) };
 }
 
 /** Restores a job that runs nowhere. The named node, or the first that is up, becomes its home. */
-async function again(found: JobListed | JobLeft, to: string | undefined, { farm, up, ask }: JobsOptions): Promise<JobRestarted> {
+async function restoreLostJob(found: JobListed | UnlistedJob, to: string | undefined, { farm, up, ask }: JobsOptions): Promise<JobRestarted> {
   if (found.state === 'ended') throw new FarmError('job.ended', `job ${found.id} has ended`, 'farm job show has its status');
   const all = up();
   const node = to === undefined ? farm().nodes.find(({ name }) => all.has(name)) : nodeNamed(farm(), to);
   if (node === undefined) throw new FarmError('node.down', 'no node is up', 'farm status shows them');
-  await ask(node, { ask: 'restore', job: found.id }, actPatience);
+  await ask(node, { ask: 'restore', job: found.id }, actionTimeoutMs);
   return { job: found.id, node: node.name };
 }
 
@@ -234,45 +232,45 @@ function nodeNamed(farm: Farm, name: string): Node {
   return node;
 }
 
-async function look(options: JobsOptions): Promise<JobsSeen> {
+async function collectJobs(options: JobsOptions): Promise<JobOverview> {
   const { farm, up } = options;
   const all = up();
   const silent: { node: string; reason: string }[] = [];
   const lists = await inParallel(
     farm().nodes.filter(({ name }) => all.has(name)),
-    atOnce,
+    maxConcurrentQueries,
     async (node) => {
       try {
         return await listOf(node, options);
       } catch (error) {
         if (!(error instanceof FarmError || error instanceof WireError)) throw error;
-        silent.push({ node: node.name, reason: sentence(error) });
+        silent.push({ node: node.name, reason: errorMessage(error) });
         return [];
       }
     },
   );
   const jobs = lists.flat().sort((one, other) => one.home - other.home || one.began - other.began);
   const quiet = new Set(farm().nodes.flatMap(({ id, name }) => (silent.some(({ node }) => node === name) ? [id] : [])));
-  return { jobs, left: await leftOf(farm(), new Set(jobs.map(({ id }) => id)), quiet), silent };
+  return { jobs, left: await findUnlistedJobs(farm(), new Set(jobs.map(({ id }) => id)), quiet), silent };
 }
 
 async function listOf(node: Node, { ask }: JobsOptions): Promise<readonly JobListed[]> {
   const jobs: JobListed[] = [];
   for (let more = true; more; ) {
-    const answer = readJobList(await ask(node, { ask: 'list', from: jobs.length }, listPatience));
+    const answer = readJobList(await ask(node, { ask: 'list', from: jobs.length }, listTimeoutMs));
     jobs.push(...answer.jobs.filter(({ home }) => home === node.id));
     more = answer.more && answer.jobs.length > 0;
   }
   return jobs;
 }
 
-function storeOf(farm: Pick<Farm, 'directory'>): Store {
-  return openStore(() => Promise.resolve(sharedDirectory(farm.directory, checkpointsPath)));
+function storeOf(farm: Pick<Farm, 'directory'>): CheckpointStore {
+  return openCheckpointStore(() => Promise.resolve(sharedDirectory(farm.directory, checkpointsPath)));
 }
 
-async function leftOf(farm: Farm, listed: ReadonlySet<string>, quiet: ReadonlySet<number>): Promise<readonly JobLeft[]> {
+async function findUnlistedJobs(farm: Farm, listed: ReadonlySet<string>, quiet: ReadonlySet<number>): Promise<readonly UnlistedJob[]> {
   const store = storeOf(farm);
-  const left: JobLeft[] = [];
+  const left: UnlistedJob[] = [];
   for (const key of await store.keys()) {
     const spec = await store.current(key);
     const end = await store.endOf(key);
@@ -302,9 +300,7 @@ function originOf(id: string, key: string): { readonly origin?: string } {
 
 type Named = Pick<JobListed, 'id' | 'origin'>;
 
-/**
- * Finds a job by its id, by the id that it had first, or by a beginning of its id that no other has: `3-1042`. Throws `FarmError` `job.unknown`, `job.several`.
- */
+/** Finds a job by id, original id or unique prefix (`3-1042`). Throws `FarmError` `job.unknown`, `job.several`. */
 export function findJob<Job extends Named, Left extends Named>(
   { jobs, left }: { readonly jobs: readonly Job[]; readonly left: readonly Left[] },
   id: string,

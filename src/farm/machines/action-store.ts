@@ -1,55 +1,55 @@
-// Keeps the ordered boot actions of all machines in the journal state/actions. Orders are on disk before they take effect.
+// Persists boot actions in the journal state/actions before they take effect.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { FarmError, sentence } from '../../base/errors.ts';
-import { Journal, readJournal } from '../../base/journal.ts';
+import { FarmError, errorMessage } from '../../base/errors.ts';
+import { Journal, readJournal } from '../../base/journal/journal.ts';
 import type { Log } from '../../base/log.ts';
 import type { BootAction } from '../../boot/plan.ts';
-import { type ActionEvent, actionNow, afterEvent, bootActions, nothingOrdered, type OrderedActions, orderedActionsSchema } from '../config/actions.ts';
+import { type ActionEvent, actionNow, applyActionEvent, bootActions, noRequestedActions, type RequestedActions, requestedActionsSchema } from '../config/actions.ts';
 import { stateDirectory } from '../config/directory.ts';
 import { identityText, identityTexts } from '../config/farm.ts';
 import type { FollowedFarm, Published } from '../published/live.ts';
 import { checkedEntry } from './journal-entry.ts';
 
-/** The most characters of an `identityText`: a relay's port has two ids of at most 255 bytes, in hex. */
-const longestIdentity = 2048;
+/** A relay port has two ids of up to 255 bytes, in hex. */
+const maxIdentityLength = 2048;
 
 const commandSchema = z.strictObject({
   id: z.string().min(1).max(64),
-  /** The `identityText` of each machine, not its name: another machine may get the name, and must not lose its disk by an order for this one. */
-  nodes: z.array(z.string().min(1).max(longestIdentity)).min(1).max(100_000),
+  /** Uses `identityText`, not names: a machine that inherits a name must not be wiped by mistake. */
+  nodes: z.array(z.string().min(1).max(maxIdentityLength)).min(1).max(100_000),
   action: z.enum(bootActions),
   once: z.boolean(),
 });
 
-/** One call of `farm boot`. By the id the server recognises a command that comes by the journal and by the control socket. */
+/** One `farm boot` call. The id deduplicates delivery by journal and control socket. */
 export type ActionCommand = Readonly<z.infer<typeof commandSchema>>;
 
 /** The lines of the journal. `at` is in milliseconds since the epoch, and `node` an `identityText`. Compaction writes the last two forms. */
 const entrySchema = z.union([
   z.object({ at: z.number(), command: commandSchema }),
   z.object({ at: z.number(), node: z.string(), event: z.enum(['menu', 'began', 'running']) }),
-  z.object({ node: z.string(), ordered: orderedActionsSchema }),
+  z.object({ node: z.string(), ordered: requestedActionsSchema }),
   z.object({ taken: z.array(z.string()) }),
 ]);
 type Entry = z.infer<typeof entrySchema>;
 
-/** Bytes after which the journal is written anew with one line for each machine: a day of a thousand machines. */
-const compactSize = 1 << 20;
+/** About one day of a thousand machines. */
+const compactThresholdBytes = 1 << 20;
 
-/** Number of command ids that are remembered. A command comes twice only if the server starts at that moment. */
-const takenMax = 1000;
+/** Duplicates occur only during server startup. */
+const maxRememberedIds = 1000;
 
-/** Milliseconds between two journal lines for a loader that fails, and fetches its menu every few seconds. */
-const seenInterval = 60_000;
+/** Limits journal writes when a failing loader refetches its menu every few seconds. */
+const menuJournalIntervalMs = 60_000;
 
 /** A system has outlived a menu if it started at least this much earlier. The margin covers the two clocks' errors. */
 const uptimeMarginMs = 10_000;
 
 interface State {
   /** The actions of each machine, by `identityText`. */
-  readonly ordered: Map<string, OrderedActions>;
+  readonly ordered: Map<string, RequestedActions>;
   /** Ids of the last commands, in the order in which they came. */
   readonly taken: Set<string>;
 }
@@ -73,26 +73,26 @@ export class BootActions {
     live.onPublish((published) => this.follow(published));
   }
 
-  /** Moves the orders of machines that have another identity in farm.yaml now. Forgets those of machines that have left the farm. */
+  /** Rekeys the actions of machines whose identifier changed; drops those of removed machines. */
   private follow({ farm }: Published): void {
     const machines = new Set(farm.nodes.map(identityText));
     for (const [machine, ordered] of [...this.state.ordered]) {
       if (machines.has(machine)) continue;
       // Older journals name the node instead of its identity.
-      const heir = farm.nodes.find((node) => node.name === machine || identityTexts(node).includes(machine));
-      if (heir === undefined) this.log('info', 'action.forgotten', { machine });
-      else if (!this.state.ordered.has(identityText(heir))) this.recordIfPossible({ node: identityText(heir), ordered }, heir.name);
-      this.recordIfPossible({ node: machine, ordered: nothingOrdered }, machine);
+      const successor = farm.nodes.find((node) => node.name === machine || identityTexts(node).includes(machine));
+      if (successor === undefined) this.log('info', 'action.forgotten', { machine });
+      else if (!this.state.ordered.has(identityText(successor))) this.recordIfPossible({ node: identityText(successor), ordered }, successor.name);
+      this.recordIfPossible({ node: machine, ordered: noRequestedActions }, machine);
     }
   }
 
-  /** Returns the action of a boot of this node, and does not use it up; undefined if the node's profile decides. */
+  /** Peeks at a node's boot action; undefined if its profile decides. */
   current(node: string, now: number): BootAction | undefined {
     return actionNow(this.of(this.machineOf(node)), now);
   }
 
   /** Returns the actions of each machine, by `identityText`. */
-  all(): ReadonlyMap<string, OrderedActions> {
+  all(): ReadonlyMap<string, RequestedActions> {
     return this.state.ordered;
   }
 
@@ -101,32 +101,29 @@ export class BootActions {
     return identityText(this.live.published.byName.get(name) ?? {});
   }
 
-  private of(machine: string): OrderedActions {
-    return this.state.ordered.get(machine) ?? nothingOrdered;
+  private of(machine: string): RequestedActions {
+    return this.state.ordered.get(machine) ?? noRequestedActions;
   }
 
-  /** Takes a command, and waits until it is on disk. Ignores a command that was taken before. */
+  /** Persists a command, ignoring duplicates. */
   async take(command: ActionCommand, now: number): Promise<void> {
     if (!this.state.taken.has(command.id)) this.record({ at: now, command });
     await this.stable();
-    if (this.journal.size > compactSize) this.compact();
+    if (this.journal.size > compactThresholdBytes) this.compact();
   }
 
-  /**
-   * Returns the action for a node that fetches its menu, and uses up an action for one boot. The disk has that before this returns. If the disk cannot be written,
-   * the node gets the action that it would have otherwise: to carry out the action twice would be worse.
-   */
+  /** Returns the action for a menu fetch, durably consuming a one-shot action. If the write fails, falls back to the standing action rather than risk running it twice. */
   async menu(node: string, now: number): Promise<BootAction | undefined> {
     const machine = this.machineOf(node);
     const before = this.of(machine);
-    const after = afterEvent(before, { kind: 'menu' }, now);
+    const after = applyActionEvent(before, { kind: 'menu' }, now);
     if (after.attempt === undefined && before.attempt === undefined) return actionNow(after, now);
-    const repeated = before.attempt !== undefined && after.attempt !== undefined && now - before.attempt.seen < seenInterval && after.once === before.once;
+    const repeated = before.attempt !== undefined && after.attempt !== undefined && now - before.attempt.seen < menuJournalIntervalMs && after.once === before.once;
     try {
       if (!repeated) this.record({ at: now, node: machine, event: 'menu' });
       await this.stable();
     } catch (error) {
-      this.log('error', 'action.unkept', { node, error: sentence(error) });
+      this.log('error', 'action.unkept', { node, error: errorMessage(error) });
       return after.standing;
     }
     return actionNow(after, now);
@@ -136,7 +133,7 @@ export class BootActions {
   note(node: string, event: 'began' | 'running', now: number): void {
     const machine = this.machineOf(node);
     const before = this.of(machine);
-    if (afterEvent(before, { kind: event }, now) !== before) this.recordIfPossible({ at: now, node: machine, event }, node);
+    if (applyActionEvent(before, { kind: event }, now) !== before) this.recordIfPossible({ at: now, node: machine, event }, node);
   }
 
   /** Returns the action that is ordered for every boot of this node; undefined if its profile decides. */
@@ -156,7 +153,7 @@ export class BootActions {
     try {
       this.record(entry);
     } catch (error) {
-      this.log('error', 'action.unkept', { node, error: sentence(error) });
+      this.log('error', 'action.unkept', { node, error: errorMessage(error) });
     }
   }
 
@@ -186,7 +183,7 @@ export function parseActionCommand(body: Buffer | undefined): ActionCommand {
   try {
     return commandSchema.parse(JSON.parse((body ?? Buffer.alloc(0)).toString()));
   } catch (error) {
-    throw new FarmError('action.invalid', `this is no boot action: ${sentence(error)}`, undefined, error);
+    throw new FarmError('action.invalid', `this is no boot action: ${errorMessage(error)}`, undefined, error);
   }
 }
 
@@ -199,7 +196,7 @@ export async function appendCommand(farmDirectory: string, command: ActionComman
 }
 
 /** Returns the actions of each machine, by `identityText`, and leaves the journal as it is. */
-export function readActions(farmDirectory: string): ReadonlyMap<string, OrderedActions> {
+export function readActions(farmDirectory: string): ReadonlyMap<string, RequestedActions> {
   const state = emptyState();
   const path = journalPath(farmDirectory);
   for (const line of readJournal<unknown>(path)) replay(state, checkedEntry(entrySchema, path, line));
@@ -226,10 +223,10 @@ function replay(state: State, entry: Entry): void {
 }
 
 function apply(state: State, node: string, event: ActionEvent, at: number): void {
-  put(state, node, afterEvent(state.ordered.get(node) ?? nothingOrdered, event, at));
+  put(state, node, applyActionEvent(state.ordered.get(node) ?? noRequestedActions, event, at));
 }
 
-function put({ ordered }: State, node: string, actions: OrderedActions): void {
+function put({ ordered }: State, node: string, actions: RequestedActions): void {
   if (Object.keys(actions).length === 0) ordered.delete(node);
   else ordered.set(node, actions);
 }
@@ -237,5 +234,5 @@ function put({ ordered }: State, node: string, actions: OrderedActions): void {
 function remember({ taken }: State, id: string): void {
   taken.add(id);
   const [oldest] = taken;
-  if (taken.size > takenMax && oldest !== undefined) taken.delete(oldest);
+  if (taken.size > maxRememberedIds && oldest !== undefined) taken.delete(oldest);
 }

@@ -4,8 +4,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as z from 'zod';
 import type { Clock } from '../../base/clock.ts';
-import { sentence } from '../../base/errors.ts';
-import { Journal } from '../../base/journal.ts';
+import { errorMessage } from '../../base/errors.ts';
+import { Journal } from '../../base/journal/journal.ts';
 import type { Log } from '../../base/log.ts';
 import { signReport } from '../../cluster/messages/server/signature.ts';
 import { stateDirectory } from '../config/directory.ts';
@@ -143,7 +143,7 @@ export class BootSessions {
   }
 
   private logFailure(error: unknown): void {
-    this.log('error', 'node.session-lost', { error: sentence(error) });
+    this.log('error', 'node.session-lost', { error: errorMessage(error) });
   }
 }
 

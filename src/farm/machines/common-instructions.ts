@@ -1,9 +1,9 @@
-// Finds the instructions that the processors of all nodes have. A node that is switched off still counts: it may be on again before a program has ended.
-import type { Common } from '../../cluster/instructions.ts';
+// Finds the CPU features common to all nodes. Powered-off nodes count, as they may return while a program runs.
+import type { CommonCpuFeatures } from '../../cluster/cpu-features.ts';
 import { withoutNeedlessXsave } from '../../cluster/xsave.ts';
 
 export class CommonInstructions {
-  /** The names of nodes by their instructions, joined by blanks. A farm has few kinds of processors. */
+  /** Node names by space-joined feature list. A farm has few CPU types. */
   private readonly kinds = new Map<string, Set<string>>();
 
   take(node: string, instructions: readonly string[]): void {
@@ -14,7 +14,7 @@ export class CommonInstructions {
   }
 
   /** `isNode` returns false for a name that has left the farm. */
-  common(isNode: (name: string) => boolean): Common {
+  common(isNode: (name: string) => boolean): CommonCpuFeatures {
     const [first = [], ...others] = [...this.kinds].filter(([, nodes]) => hasAny(nodes, isNode)).map(([kind]) => kind.split(' '));
     if (others.length === 0) return 'all';
     return withoutNeedlessXsave(first.filter((instruction) => others.every((kind) => kind.includes(instruction))));

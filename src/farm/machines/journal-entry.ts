@@ -1,8 +1,8 @@
-// Checks the lines that are read from the journals of seen machines and of boot actions.
+// Validates entries of the boot state and boot action journals.
 import type * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
 
-/** Returns the entry that a line of the journal `path` holds. Throws `FarmError` `journal.damaged` if the line has another form. */
+/** Throws `FarmError` `journal.damaged` if the line does not match the schema. */
 export function checkedEntry<Entry>(schema: z.ZodType<Entry>, path: string, line: unknown): Entry {
   const entry = schema.safeParse(line);
   if (entry.success) return entry.data;

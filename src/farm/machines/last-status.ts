@@ -1,10 +1,10 @@
-// Makes the status of a farm whose server does not run, from farm.yaml and the files that the server left behind.
+// Builds the farm status from farm.yaml and state files when no server is running.
 import { loadFarm } from '../config/config.ts';
-import { readObserved } from './observatory.ts';
-import { type FarmStatus, farmStatus, nothingTold } from './status.ts';
+import { readObserved } from './boot-state-store.ts';
+import { type FarmStatus, farmStatus, noAgentReports } from './status.ts';
 
 /** Throws as `loadFarm`. */
 export function lastStatus(directory: string): FarmStatus {
   const { machines, damaged } = readObserved(directory);
-  return { ...farmStatus(loadFarm(directory), machines, nothingTold, false, Date.now()), damaged };
+  return { ...farmStatus(loadFarm(directory), machines, noAgentReports, false, Date.now()), damaged };
 }

@@ -1,9 +1,9 @@
 // Finds the lines of the server's log that name a node, its address or its MAC address, for `farm log`.
-import { cardsOf, type Node } from '../config/farm.ts';
+import { macsOf, type Node } from '../config/farm.ts';
 
 /** Returns a function that tells if a line, pretty or JSON, has one of these nodes' names or addresses as a whole word. */
 export function linesAbout(nodes: readonly Pick<Node, 'name' | 'address' | 'mac' | 'otherMacs'>[]): (line: string) => boolean {
-  const words = new Set(nodes.flatMap(({ name, address, ...cards }) => [name.toLowerCase(), address, ...cardsOf(cards)]));
+  const words = new Set(nodes.flatMap(({ name, address, ...nics }) => [name.toLowerCase(), address, ...macsOf(nics)]));
   return (line) => {
     for (const [word] of line.toLowerCase().matchAll(/[a-z0-9](?:[a-z0-9.:-]*[a-z0-9])?/g)) if (words.has(word) || words.has(withoutPort(word))) return true;
     return false;

@@ -1,9 +1,9 @@
-// Rules that tell from requests and reports how far a machine is between power-on and cluster member. Pure.
+// Derives a machine's boot stage from its requests and reports. Pure.
 import type { Ipv4, Mac } from '../../base/addresses.ts';
-import { reportInterval } from '../../cluster/messages/server/report.ts';
+import { reportIntervalMs } from '../../cluster/messages/server/report.ts';
 import type { BootClient } from '../../dhcp/pxe.ts';
 
-/** The stages of a boot, in their order. `seen` is for machines that are no nodes, and `failed` for nodes that reported a failure. */
+/** In boot order. `seen` is for unknown machines, `failed` for reported failures. */
 export const bootStages = ['seen', 'dhcp', 'loader', 'menu', 'kernel', 'root', 'agent', 'up', 'leaving', 'failed'] as const;
 export type BootStage = (typeof bootStages)[number];
 
@@ -14,7 +14,7 @@ export interface Observation {
   /** The time, in milliseconds since the epoch. */
   readonly at: number;
   readonly address?: Ipv4 | undefined;
-  /** More for people: `PXE ROM, BIOS`, `initramfs`, the reason of a failure. */
+  /** For display: `PXE ROM, BIOS`, `initramfs`, a failure reason. */
   readonly detail?: string | undefined;
 }
 
@@ -29,16 +29,13 @@ export interface SeenMachine {
   readonly lastSeen: number;
   readonly address: Ipv4 | undefined;
   readonly detail: string | undefined;
-  /** Number of boots in a row before this one in which a loader was fetched and then no menu: the loader did not work. */
+  /** Consecutive earlier boots that fetched a loader but no menu. */
   readonly failedBoots: number;
   /** Time at which this boot reached each stage. */
   readonly reached: Partial<Readonly<Record<BootStage, number>>>;
 }
 
-/**
- * Returns the machine after `observation`. A DHCP message of a ROM begins a new boot. After that stages only go forward, because loaders and kernels
- * ask DHCP again, and repeated requests arrive late. Reports of the node itself always count.
- */
+/** Applies an observation. A ROM's DHCP message starts a new boot. Stages then only advance, since loaders and kernels repeat DHCP and retransmissions arrive late. The node's own reports always apply. */
 export function observe(machine: SeenMachine | undefined, observation: Observation): SeenMachine {
   const { mac, stage, at } = observation;
   const address = observation.address ?? machine?.address;
@@ -48,28 +45,25 @@ export function observe(machine: SeenMachine | undefined, observation: Observati
     return { mac, stage, since: at, bootedAt, lastSeen: at, address, detail: observation.detail, failedBoots: failedBefore(machine), reached: { [stage]: at } };
   }
   const known: SeenMachine = machine ?? { mac, stage, since: at, bootedAt: undefined, lastSeen: at, address, detail: undefined, failedBoots: 0, reached: {} };
-  const told = stage === 'agent' || stage === 'up' || stage === 'leaving' || stage === 'failed';
-  const forward = told || rank(stage) > rank(known.stage);
+  const isSelfReported = stage === 'agent' || stage === 'up' || stage === 'leaving' || stage === 'failed';
+  const forward = isSelfReported || rank(stage) > rank(known.stage);
   if (!forward || stage === known.stage) {
     return { ...known, lastSeen: at, address, detail: stage === known.stage ? (observation.detail ?? machine?.detail) : machine?.detail };
   }
   return { ...known, stage, since: at, lastSeen: at, address, detail: observation.detail, reached: { ...known.reached, [stage]: known.reached[stage] ?? at } };
 }
 
-/**
- * Returns true if a DHCP message of `loader` begins a boot. An iPXE is the card's own ROM, unless the machine has just fetched iPXE from this server. An iPXE that has
- * its menu asks DHCP no more: then the ROM has begun again.
- */
+/** Returns true if this DHCP message starts a boot. iPXE counts as the NIC's ROM unless it was just chainloaded and has no menu yet. */
 export function beginsBoot(loader: BootClient['loader'], machine: SeenMachine | undefined, now: number): boolean {
   if (loader === 'none') return false;
-  return loader !== 'ipxe' || machine?.stage !== 'loader' || now - machine.lastSeen > retryWindow;
+  return loader !== 'ipxe' || machine?.stage !== 'loader' || now - machine.lastSeen > retryWindowMs;
 }
 
 /** Milliseconds within which a repeated DISCOVER belongs to the same boot, if nothing was loaded. ROMs repeat it after 4, 8, 16 and 32 s (PXE 2.1). */
-const retryWindow = 60_000;
+const retryWindowMs = 60_000;
 
 function isRetry(machine: SeenMachine | undefined, { stage, at }: Observation): boolean {
-  return machine !== undefined && machine.stage === stage && at - machine.lastSeen < retryWindow;
+  return machine !== undefined && machine.stage === stage && at - machine.lastSeen < retryWindowMs;
 }
 
 function failedBefore(machine: SeenMachine | undefined): number {
@@ -86,5 +80,5 @@ function rank(stage: BootStage): number {
 
 /** Returns true if a node's agent has stopped reporting: three reports are missing. */
 export function isSilent(machine: SeenMachine, now: number): boolean {
-  return (machine.stage === 'agent' || machine.stage === 'up') && now - machine.lastSeen > 3 * reportInterval;
+  return (machine.stage === 'agent' || machine.stage === 'up') && now - machine.lastSeen > 3 * reportIntervalMs;
 }

@@ -1,11 +1,10 @@
-// Decides when overlay.tar has a node's secrets: once in each boot, for the initramfs, while no user's process runs on the node.
-// The initramfs and a user's curl come from the same address, so the decision rests on what an unprivileged process cannot do.
+// Decides when overlay.tar includes a node's secrets: once per boot, for the initramfs, before any user process runs. A user's curl has the same address, so the check relies on privileged operations.
 import type { Clock } from '../../base/clock.ts';
-import { reportInterval } from '../../cluster/messages/server/report.ts';
+import { reportIntervalMs } from '../../cluster/messages/server/report.ts';
 import type { Node } from '../config/farm.ts';
 
-/** Time without a report after which a node's system counts as stopped. Raising it delays the quick reboot of a root in memory. */
-export const stoppedAfterMs = 4 * reportInterval;
+/** A node counts as stopped after this long without a report. Raising it delays quick reboots of RAM roots. */
+export const stoppedAfterMs = 4 * reportIntervalMs;
 
 type NodeOnNetwork = Pick<Node, 'name' | 'mac'> & {
   readonly network: Pick<Node['network'], 'dhcp'> & { readonly link: Pick<Node['network']['link'], 'kind'> };
@@ -23,7 +22,7 @@ export class OverlayAccess {
   private readonly booting = new Set<string>();
   /** Nodes whose latest overlay.tar had the secrets. */
   private readonly granted = new Set<string>();
-  /** Time at which each node last showed that its system runs, or got the secrets to start it. */
+  /** When each node was last seen running or was granted its secrets. */
   private readonly runningAt = new Map<string, number>();
 
   constructor(clock: Clock) {
@@ -42,7 +41,7 @@ export class OverlayAccess {
     this.runningAt.set(node, this.clock.now());
   }
 
-  /** Decides one request for overlay.tar. Returns true if the answer may have the secrets, which uses the permission of this boot up. */
+  /** Returns true if the response may include secrets, consuming this boot's grant. */
   grant(node: NodeOnNetwork, registersKey: boolean): boolean {
     if (!this.isBooting(node, registersKey)) {
       this.granted.delete(node.name);
@@ -53,7 +52,7 @@ export class OverlayAccess {
     return true;
   }
 
-  /** Returns true if the node's latest overlay.tar had the secrets: its signature has to be of the same bytes. */
+  /** Whether the latest overlay.tar included secrets; its signature must cover the same bytes. */
   wasGranted(node: string): boolean {
     return this.granted.has(node);
   }

@@ -13,8 +13,8 @@ export interface RegisterPolicy {
   readonly profile: string;
 }
 
-/** A machine that is to become a node, and is not in farm.yaml yet. */
-export interface Newcomer {
+/** A machine accepted but not yet in farm.yaml. */
+export interface PendingNode {
   readonly mac: Mac;
   readonly network: string;
   readonly scope: string;
@@ -23,7 +23,7 @@ export interface Newcomer {
 
 interface Window {
   readonly policy: RegisterPolicy;
-  /** Milliseconds for which the window has been open. They are added up, so that a clock that is set back does not keep the window open. */
+  /** Milliseconds open, accumulated so that setting the clock back cannot extend the window. */
   readonly elapsed: number;
   /** Number of machines that were accepted. */
   readonly count: number;
@@ -32,33 +32,33 @@ interface Window {
 
 export interface Registration {
   readonly at: number;
-  /** Milliseconds for which no machine is accepted, because farm.yaml could not be changed. */
+  /** Remaining backoff in milliseconds after a failed edit. */
   readonly pause: number;
   readonly windows: ReadonlyMap<string, Window>;
-  /** Machines that are to become nodes, in the order seen. The limits of the policies bound their number. */
-  readonly newcomers: ReadonlyMap<Mac, Newcomer>;
+  /** In the order seen; bounded by the policy limits. */
+  readonly pendingNodes: ReadonlyMap<Mac, PendingNode>;
 }
 
 export type RegisterEvent =
-  /** farm.yaml was read: its policies now, and the machines that are nodes now. */
+  /** farm.yaml was reloaded. */
   | { readonly kind: 'published'; readonly policies: readonly RegisterPolicy[]; readonly isNode: (mac: Mac) => boolean }
   | { readonly kind: 'seen'; readonly mac: Mac | undefined; readonly network: string; readonly scope: string; readonly client: BootClient }
-  /** The machines could not be added. Each is accepted again when it asks again. */
-  | { readonly kind: 'failed'; readonly newcomers: readonly Newcomer[] }
+  /** Adding failed; each machine is accepted again on its next request. */
+  | { readonly kind: 'failed'; readonly pendingNodes: readonly PendingNode[] }
   | { readonly kind: 'tick' };
 
 export interface RegisterOutcome {
   readonly registration: Registration;
   /** The decision about a machine that was seen: accepted now, accepted before, or refused with a reason. */
-  readonly verdict?: { readonly kind: 'new' | 'waiting'; readonly newcomer: Newcomer } | { readonly kind: 'no'; readonly why: string };
+  readonly verdict?: { readonly kind: 'new' | 'waiting'; readonly pendingNode: PendingNode } | { readonly kind: 'no'; readonly why: string };
   readonly closed: readonly { readonly policy: RegisterPolicy; readonly why: 'time' | 'limit'; readonly count: number }[];
 }
 
-/** Milliseconds without attempts after a failure. Each attempt reads and checks farm.yaml, and many forged machines must not keep the server busy. */
-const pauseAfterFailure = 30_000;
+/** Each attempt parses farm.yaml, so forged requests could overload the server. */
+const failureBackoffMs = 30_000;
 
 export function noRegistration(now: number): Registration {
-  return { at: now, pause: 0, windows: new Map(), newcomers: new Map() };
+  return { at: now, pause: 0, windows: new Map(), pendingNodes: new Map() };
 }
 
 /** Returns the state after an event. `now` is in milliseconds, of any clock. */
@@ -66,7 +66,7 @@ export function registerStep(before: Registration, event: RegisterEvent, now: nu
   const passed = Math.max(0, now - before.at);
   const aged = new Map([...before.windows].map(([scope, window]) => [scope, settled({ ...window, elapsed: window.elapsed + passed })]));
   const registration = { ...before, at: now, pause: Math.max(0, before.pause - passed), windows: aged };
-  const outcome = react(registration, event);
+  const outcome = applyEvent(registration, event);
   const closed = [...outcome.registration.windows].flatMap(([scope, { policy, closed: why, count }]) => {
     const was = before.windows.get(scope);
     return why === undefined || (was?.closed !== undefined && was.policy === policy) ? [] : [{ policy, why, count }];
@@ -81,43 +81,43 @@ function settled(window: Window): Window {
   return elapsed >= policy.windowSeconds * 1000 ? { ...window, closed: 'time' } : window;
 }
 
-function react(registration: Registration, event: RegisterEvent): Omit<RegisterOutcome, 'closed'> {
+function applyEvent(registration: Registration, event: RegisterEvent): Omit<RegisterOutcome, 'closed'> {
   switch (event.kind) {
     case 'tick':
       return { registration };
     case 'published': {
       const windows = event.policies.map((policy) => [policy.scope, renewed(registration.windows.get(policy.scope), policy)] as const);
       const scopes = new Set(event.policies.map(({ scope }) => scope));
-      const newcomers = [...registration.newcomers].filter(([mac, { scope }]) => !event.isNode(mac) && scopes.has(scope));
-      return { registration: { ...registration, windows: new Map(windows), newcomers: new Map(newcomers) } };
+      const pendingNodes = [...registration.pendingNodes].filter(([mac, { scope }]) => !event.isNode(mac) && scopes.has(scope));
+      return { registration: { ...registration, windows: new Map(windows), pendingNodes: new Map(pendingNodes) } };
     }
     case 'failed': {
-      const newcomers = new Map(registration.newcomers);
+      const pendingNodes = new Map(registration.pendingNodes);
       const windows = new Map(registration.windows);
-      for (const { mac, scope } of event.newcomers) {
+      for (const { mac, scope } of event.pendingNodes) {
         const window = windows.get(scope);
-        if (newcomers.delete(mac) && window !== undefined)
+        if (pendingNodes.delete(mac) && window !== undefined)
           windows.set(scope, { ...window, count: window.count - 1, closed: window.closed === 'limit' ? undefined : window.closed });
       }
-      return { registration: { ...registration, pause: pauseAfterFailure, windows, newcomers } };
+      return { registration: { ...registration, pause: failureBackoffMs, windows, pendingNodes } };
     }
     case 'seen':
-      return see(registration, event);
+      return handleSeen(registration, event);
   }
 }
 
-/** Keeps the window of a policy that is the same as before, and opens one for a new or changed policy. farm.yaml changes with every machine that is added. */
+/** Reopens the window only if the policy changed, since every added machine reloads farm.yaml. */
 function renewed(window: Window | undefined, policy: RegisterPolicy): Window {
   const isSame = window !== undefined && (['limit', 'windowSeconds', 'profile'] as const).every((key) => window.policy[key] === policy[key]);
   return isSame ? window : { policy, elapsed: 0, count: 0, closed: undefined };
 }
 
-function see(registration: Registration, { mac, network, scope, client }: RegisterEvent & { kind: 'seen' }): Omit<RegisterOutcome, 'closed'> {
+function handleSeen(registration: Registration, { mac, network, scope, client }: RegisterEvent & { kind: 'seen' }): Omit<RegisterOutcome, 'closed'> {
   const no = (why: string): Omit<RegisterOutcome, 'closed'> => ({ registration, verdict: { kind: 'no', why } });
   if (mac === undefined) return no('it has no MAC address to be known by');
-  const waiting = registration.newcomers.get(mac);
-  if (waiting !== undefined) return { registration, verdict: { kind: 'waiting', newcomer: waiting } };
-  // A BOOTP client does not tell what it is: it may be a boot ROM.
+  const waiting = registration.pendingNodes.get(mac);
+  if (waiting !== undefined) return { registration, verdict: { kind: 'waiting', pendingNode: waiting } };
+  // A BOOTP client does not identify itself and may be a boot ROM.
   if (client.loader === 'none' && !client.bootp && !startsFromMedium(client))
     return no('an operating system asks: only machines that boot from the network are registered');
   if (registration.pause > 0) return no('adding a machine failed a moment ago; it is tried again');
@@ -126,7 +126,7 @@ function see(registration: Registration, { mac, network, scope, client }: Regist
   const { policy, closed, count } = window;
   if (closed === 'time') return no(`registering ended ${policy.windowSeconds} s after it began`);
   if (closed === 'limit') return no(`registering ended with ${count} machines, its limit`);
-  const newcomer: Newcomer = { mac, network, scope, profile: policy.profile };
+  const pendingNode: PendingNode = { mac, network, scope, profile: policy.profile };
   const windows = new Map(registration.windows).set(scope, settled({ ...window, count: count + 1 }));
-  return { registration: { ...registration, windows, newcomers: new Map(registration.newcomers).set(mac, newcomer) }, verdict: { kind: 'new', newcomer } };
+  return { registration: { ...registration, windows, pendingNodes: new Map(registration.pendingNodes).set(mac, pendingNode) }, verdict: { kind: 'new', pendingNode } };
 }

@@ -1,13 +1,13 @@
-// Adds strangers to farm.yaml as nodes, where farm.yaml has `unknown: register`: in batches, in the order seen.
+// Implements `unknown: register`: adds unknown machines to farm.yaml in batches, in the order seen.
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, sentence } from '../../base/errors.ts';
+import { FarmError, errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import type { Farm } from '../config/farm.ts';
 import type { Register } from '../config/places.ts';
 import { addNodes } from '../edit/add-nodes.ts';
 import type { FollowedFarm, Published } from '../published/live.ts';
 import {
-  type Newcomer,
+  type PendingNode,
   noRegistration,
   type RegisterEvent,
   type RegisterOutcome,
@@ -22,25 +22,21 @@ export interface RegistrarOptions {
   readonly clock: Clock;
 }
 
-/**
- * Milliseconds for which strangers are collected before farm.yaml is changed: a room that is switched on asks all at once, and one change takes all. ROMs ask
- * again after 4 s and more (PXE 2.1).
- */
-const shortestWait = 500;
-const longestWait = 10_000;
+/** Batching covers a whole room powering on with one edit. ROMs retry after 4 s or more (PXE 2.1). */
+const minBatchDelayMs = 500;
+const maxBatchDelayMs = 10_000;
 
-/** Pause between two checks if a window has ended, in milliseconds. */
-const tickInterval = 5000;
+/** How often window expiry is checked. */
+const tickIntervalMs = 5000;
 
 export class Registrar {
   private readonly options: RegistrarOptions;
   private state: Registration;
-  private readonly batch: Newcomer[] = [];
+  private readonly batch: PendingNode[] = [];
   /** Set while a batch waits or is being written. */
   private timer: NodeJS.Timeout | undefined;
   private flushing: Promise<void> | undefined;
-  /** Milliseconds that the next batch waits. */
-  private wait = shortestWait;
+  private batchDelayMs = minBatchDelayMs;
   private readonly ticker: NodeJS.Timeout;
 
   constructor(options: RegistrarOptions) {
@@ -48,20 +44,20 @@ export class Registrar {
     this.state = noRegistration(options.clock.now());
     this.published(options.live.published);
     options.live.onPublish((published) => this.published(published));
-    this.ticker = setInterval(() => this.step({ kind: 'tick' }), tickInterval).unref();
+    this.ticker = setInterval(() => this.step({ kind: 'tick' }), tickIntervalMs).unref();
   }
 
-  /** Decides about a stranger that asks. The answer comes from memory, and farm.yaml is changed later. */
-  readonly seen: Register = (asker, network) => {
+  /** Handles an unknown machine's request from memory; farm.yaml is updated later. */
+  readonly seen: Register = (requester, network) => {
     const { unknown } = network;
     if (unknown.kind !== 'register') return { reason: 'unknown-machine', detail: `network ${network.name} registers nobody` };
-    const { verdict } = this.step({ kind: 'seen', mac: asker.mac, network: network.name, scope: unknown.scope, client: asker.client });
+    const { verdict } = this.step({ kind: 'seen', mac: requester.mac, network: network.name, scope: unknown.scope, client: requester.client });
     if (verdict === undefined || verdict.kind === 'no') return { reason: 'unknown-machine', detail: verdict?.why ?? 'nothing is registered here' };
     if (verdict.kind === 'new') {
-      this.batch.push(verdict.newcomer);
+      this.batch.push(verdict.pendingNode);
       this.flushLater();
     }
-    return { reason: 'registering', detail: `it becomes a node in network ${network.name}: its next question is answered` };
+    return { reason: 'registering', detail: `it becomes a node in network ${network.name}: its next request is answered` };
   };
 
   private published({ farm, byMac }: Published): void {
@@ -72,7 +68,7 @@ export class Registrar {
     const outcome = registerStep(this.state, event, this.options.clock.now());
     this.state = outcome.registration;
     for (const { policy, why, count } of outcome.closed) {
-      const remedy = 'change `unknown` in farm.yaml, or restart farm serve, to begin anew';
+      const remedy = 'change `unknown` in farm.yaml, or restart farm serve, to start again';
       this.options.log('warn', 'register.closed', {
         network: policy.scope === '' ? undefined : policy.scope,
         why,
@@ -92,36 +88,36 @@ export class Registrar {
         this.timer = undefined;
         this.flushLater();
       });
-    }, this.wait);
+    }, this.batchDelayMs);
   }
 
-  /** Adds the waiting machines to farm.yaml. If not all can be added, adds one after the other, so that the first are in as long as there is room. */
+  /** Adds the batch. If that fails, adds machines one by one for as long as they fit. */
   private async flush(): Promise<void> {
     const batch = this.batch.splice(0);
     if (batch.length === 0) return;
     const { clock, log } = this.options;
     const began = clock.now();
     const refused = await this.add(batch);
-    // Reading farm.yaml holds up every service: in a large farm it may take a tenth of the time, no more.
-    this.wait = Math.min(Math.max(shortestWait, 10 * (clock.now() - began)), longestWait);
+    // Parsing farm.yaml blocks all services; limit it to a tenth of the time.
+    this.batchDelayMs = Math.min(Math.max(minBatchDelayMs, 10 * (clock.now() - began)), maxBatchDelayMs);
     if (refused === undefined) return;
     const isForAll = batch.length === 1 || (refused instanceof FarmError && refused.code === 'config.locked');
-    for (const [index, newcomer] of batch.entries()) {
-      const error = isForAll ? refused : await this.add([newcomer]);
+    for (const [index, pendingNode] of batch.entries()) {
+      const error = isForAll ? refused : await this.add([pendingNode]);
       if (error === undefined) continue;
-      this.step({ kind: 'failed', newcomers: batch.slice(index) });
-      log('error', 'register.failed', { mac: newcomer.mac, error: sentence(error), hint: error instanceof FarmError ? error.hint : undefined });
+      this.step({ kind: 'failed', pendingNodes: batch.slice(index) });
+      log('error', 'register.failed', { mac: pendingNode.mac, error: errorMessage(error), hint: error instanceof FarmError ? error.hint : undefined });
       return;
     }
   }
 
-  /** Adds machines, all or none. Returns the error that kept them out, or undefined. */
-  private async add(newcomers: readonly Newcomer[]): Promise<unknown> {
+  /** Adds all machines or none. Returns the error, if any. */
+  private async add(pendingNodes: readonly PendingNode[]): Promise<unknown> {
     const { live, log } = this.options;
     try {
       const { added } = await addNodes(
         live.directory,
-        newcomers.map(({ mac, network, profile }) => ({ mac, network, ...(profile === 'default' ? {} : { profile }) })),
+        pendingNodes.map(({ mac, network, profile }) => ({ mac, network, ...(profile === 'default' ? {} : { profile }) })),
       );
       for (const { name, id, mac, address, network } of added) log('info', 'register.node', { node: name, id, mac, address, network: network.name });
       return undefined;

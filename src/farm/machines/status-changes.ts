@@ -1,4 +1,4 @@
-// Lists the changes between two states of a farm, for `farm status --watch` where the output is no terminal.
+// Diffs two farm states, for `farm status --watch` without a terminal.
 import type { FarmStatus, NodeStatus } from './status.ts';
 
 export interface StatusChange {
@@ -9,7 +9,7 @@ export interface StatusChange {
   readonly detail?: string;
 }
 
-/** Returns all nodes if `before` is undefined, else the nodes with another stage or detail. Machines that are no nodes are listed once. */
+/** Returns the nodes whose stage or detail changed, or all without `before`. Unknown machines are listed once. */
 export function statusChanges(before: FarmStatus | undefined, after: FarmStatus): readonly StatusChange[] {
   const known = new Map(before?.nodes.map((node) => [node.name, node]));
   const seen = new Set(before?.unknown.map(({ mac }) => mac));

@@ -1,10 +1,10 @@
-// Makes the status of a farm, for `farm status`: all nodes with their stage, and the machines that are no nodes.
+// Builds the data for `farm status`: nodes with their boot stage, and unknown machines.
 
 import type { AgentReport } from '../../cluster/messages/server/report.ts';
-import type { DamagedImage } from '../../image/built.ts';
-import { cardsOf, type Farm, type Node } from '../config/farm.ts';
-import type { OverlayFault } from '../published/farm-overlay.ts';
-import type { ClusterWord } from './cluster-view.ts';
+import type { DamagedImage } from '../../image/manifest.ts';
+import { macsOf, type Farm, type Node } from '../config/farm.ts';
+import type { OverlayProblem } from '../published/farm-overlay.ts';
+import type { MemberReport } from './cluster-view.ts';
 import { isSilent, type SeenMachine } from './observed.ts';
 
 /** The part of an agent's report that the status shows. */
@@ -14,7 +14,7 @@ export interface AgentSummary extends Pick<AgentReport, 'id' | 'load' | 'cpus' |
   readonly linkSpeed?: AgentReport['linkSpeed'];
   readonly takesJobs?: AgentReport['takesJobs'];
   readonly hardware?: AgentReport['hardware'];
-  /** Number of people who are logged in. */
+  /** Number of logged-in users. */
   readonly loggedIn?: number | undefined;
 }
 
@@ -22,7 +22,7 @@ export interface AgentSummary extends Pick<AgentReport, 'id' | 'load' | 'cpus' |
 export interface NodeStatus {
   readonly name: string;
   readonly id: number;
-  /** The MAC address of farm.yaml, or else of the card with which the node asked last; undefined before that. */
+  /** The configured MAC address, or else the one last seen. */
   readonly mac?: string | undefined;
   readonly address: string;
   /** `off` if the node was never seen, `silent` if its agent has stopped reporting, or the stage of its boot. */
@@ -34,11 +34,11 @@ export interface NodeStatus {
   /** Time at which this boot reached each stage. */
   readonly reached?: SeenMachine['reached'];
   readonly agent?: AgentSummary | undefined;
-  /** News of the other nodes about this one. */
-  readonly cluster?: ClusterWord | undefined;
+  /** This node's gossip state. */
+  readonly cluster?: MemberReport | undefined;
 }
 
-export interface Stranger {
+export interface UnknownMachine {
   readonly mac: string;
   readonly detail?: string | undefined;
   readonly lastSeen: number;
@@ -48,27 +48,27 @@ export interface FarmStatus {
   readonly farm: string;
   readonly serving: boolean;
   readonly nodes: readonly NodeStatus[];
-  /** Machines that asked for an address and are no nodes, the last seen first. */
-  readonly unknown: readonly Stranger[];
+  /** Unregistered DHCP clients, most recent first. */
+  readonly unknown: readonly UnknownMachine[];
   /** Files of the overlays that the running server cannot use, or not for all nodes. */
-  readonly faults?: readonly OverlayFault[];
+  readonly faults?: readonly OverlayProblem[];
   /** Images that nodes cannot boot; absent if no server runs. */
   readonly damagedImages?: readonly DamagedImage[];
-  /** Sentences about damaged lines of `state/observed`, which were left out. Only if no server runs. */
+  /** Messages about skipped lines of `state/observed`; only when no server runs. */
   readonly damaged?: readonly string[];
 }
 
 /** The reports of agents about their own node, and about the other nodes. */
-export interface Told {
+export interface AgentReports {
   readonly reports: ReadonlyMap<string, AgentReport>;
-  readonly word: (id: number) => ClusterWord | undefined;
+  readonly memberReport: (id: number) => MemberReport | undefined;
 }
 
-export const nothingTold: Told = { reports: new Map(), word: () => undefined };
+export const noAgentReports: AgentReports = { reports: new Map(), memberReport: () => undefined };
 
-export function farmStatus(farm: Farm, machines: readonly SeenMachine[], { reports, word }: Told, serving: boolean, now: number): FarmStatus {
+export function farmStatus(farm: Farm, machines: readonly SeenMachine[], { reports, memberReport }: AgentReports, serving: boolean, now: number): FarmStatus {
   const machineOf = machinesOf(farm, machines);
-  const known = new Set(farm.nodes.flatMap((node) => (node.mac === undefined ? (machineOf(node)?.mac ?? []) : cardsOf(node))));
+  const known = new Set(farm.nodes.flatMap((node) => (node.mac === undefined ? (machineOf(node)?.mac ?? []) : macsOf(node))));
   return {
     farm: farm.name,
     serving,
@@ -79,8 +79,8 @@ export function farmStatus(farm: Farm, machines: readonly SeenMachine[], { repor
       if (machine === undefined || machine.stage === 'seen') return { name, id, mac, address, stage: 'off' };
       const { since, lastSeen, bootedAt, reached, detail } = machine;
       const stage = isSilent(machine, now) ? 'silent' : machine.stage;
-      // The page asks every second, and Node.js 20 takes several times as long for an object that begins with a spread.
-      return { name, id, mac, address, stage, detail, since, lastSeen, bootedAt, reached, agent: summary(reports.get(name)), cluster: word(id) };
+      // No spread here: it is several times slower in Node.js 20, and the web UI polls every second.
+      return { name, id, mac, address, stage, detail, since, lastSeen, bootedAt, reached, agent: summary(reports.get(name)), cluster: memberReport(id) };
     }),
     unknown: machines
       .filter(({ mac }) => !known.has(mac))
@@ -89,16 +89,16 @@ export function farmStatus(farm: Farm, machines: readonly SeenMachine[], { repor
   };
 }
 
-/** Returns a function that finds the seen machine of a node: by the node's MAC address, of several the one seen last, or by its address if no other node has that card. */
+/** Returns a lookup from node to observed machine: by most recently seen MAC address, or by IP address among unregistered NICs. */
 function machinesOf(farm: Farm, machines: readonly SeenMachine[]): (node: Node) => SeenMachine | undefined {
   const byMac = new Map(machines.map((machine) => [machine.mac, machine]));
-  const registered = new Set(farm.nodes.flatMap(cardsOf));
-  const guests = machines.filter(({ mac, stage }) => stage !== 'seen' && !registered.has(mac)).sort((a, b) => a.lastSeen - b.lastSeen);
-  const byAddress = new Map(guests.map((machine) => [machine.address, machine]));
+  const registered = new Set(farm.nodes.flatMap(macsOf));
+  const unregistered = machines.filter(({ mac, stage }) => stage !== 'seen' && !registered.has(mac)).sort((a, b) => a.lastSeen - b.lastSeen);
+  const byAddress = new Map(unregistered.map((machine) => [machine.address, machine]));
   return (node) => {
     if (node.mac === undefined) return byAddress.get(node.address);
     if (node.otherMacs === undefined) return byMac.get(node.mac);
-    const booted = cardsOf(node).flatMap((card) => byMac.get(card) ?? []);
+    const booted = macsOf(node).flatMap((nic) => byMac.get(nic) ?? []);
     return booted.reduce<SeenMachine | undefined>((last, machine) => (last !== undefined && last.lastSeen >= machine.lastSeen ? last : machine), undefined);
   };
 }

@@ -1,4 +1,4 @@
-// Finds the numbers of users and groups that templates name in their first line: each image has its own passwd(5) and group(5).
+// Resolves owner names in template headers against each image's passwd(5) and group(5).
 import { lstatSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
@@ -15,7 +15,7 @@ interface Accounts {
   readonly group: ReadonlyMap<string, number>;
 }
 
-/** Returns the files with the numbers that the image below `root` has for their owners. Files of users and groups that it does not know are left out, so that nobody else gets them. */
+/** Resolves owners against the image at `root`. Files with unknown owners are omitted rather than given to another user. */
 export function withOwners(files: readonly OverlayFile[], root: string): readonly OverlayFile[] {
   if (files.every(({ ownerNames }) => ownerNames === undefined)) return files;
   const accounts = accountsOf(root);
@@ -29,7 +29,7 @@ export function withOwners(files: readonly OverlayFile[], root: string): readonl
   });
 }
 
-/** Returns the files with numbers that are right on all `nodes`. Throws `overlay.owner` if their images have different numbers for an owner, or if none is built. */
+/** Resolves owners for all `nodes`. Throws `overlay.owner` if their images disagree or none is built. */
 export function withCommonOwners(files: readonly OverlayFile[], { directory, nodes }: Pick<Farm, 'directory' | 'nodes'>): readonly OverlayFile[] {
   const named = files.filter(({ ownerNames }) => ownerNames !== undefined);
   if (named.length === 0) return files;
@@ -46,14 +46,14 @@ export function withCommonOwners(files: readonly OverlayFile[], { directory, nod
   });
 }
 
-/** A template whose owner an image does not know, and whether another image that nodes boot does. */
+/** A template whose owner is missing from an image. */
 interface UnknownOwner {
   readonly origin: string;
   readonly error: FarmError;
   readonly isKnownElsewhere: boolean;
 }
 
-/** Returns the templates whose owner is unknown to the current version of an image that nodes boot. The answer changes with every new image. */
+/** Returns the templates whose owner is missing from a current node image. Depends on the image version. */
 export function unknownOwners({ directory, nodes }: Pick<Farm, 'directory' | 'nodes'>, files: readonly OverlayFile[]): readonly UnknownOwner[] {
   if (files.every(({ ownerNames }) => ownerNames === undefined)) return [];
   const byOrigin = new Map(files.flatMap(({ origin = '', ownerNames }) => (ownerNames === undefined ? [] : [[origin, ownerNames] as const])));
@@ -63,20 +63,20 @@ export function unknownOwners({ directory, nodes }: Pick<Farm, 'directory' | 'no
       unknown(names, accounts).length === 0 ? [] : [`image ${image} has no ${unknown(names, accounts).join(' and no ')}`],
     );
     if (lacking.length === 0) return [];
-    const remedy = 'correct the name, write the number, or add the package that brings it to the image';
-    const error = new FarmError('overlay.owner', `${origin}:1: ${lacking.join('; ')}`, remedy);
+    const hint = 'correct the name, write the number, or add the package that brings it to the image';
+    const error = new FarmError('overlay.owner', `${origin}:1: ${lacking.join('; ')}`, hint);
     return [{ origin, error, isKnownElsewhere: lacking.length < images.length }];
   });
 }
 
 /** Names of the owner and the group of a file, or their numbers. */
-export interface OwnerWords {
+export interface NamedOwner {
   readonly owner: string;
   readonly group: string;
 }
 
-/** Returns the names that an image has for the owner of a file, so that the file can go to nodes of other images. */
-export function ownerWords(directory: string, version: string, { uid, gid }: Pick<OverlayFile, 'uid' | 'gid'>): OwnerWords {
+/** Maps a file's uid and gid to names, which are portable between images. */
+export function namedOwnerOf(directory: string, version: string, { uid, gid }: Pick<OverlayFile, 'uid' | 'gid'>): NamedOwner {
   const accounts = accountsOf(join(imagesDirectory(directory), version, 'root'));
   const word = (names: ReadonlyMap<string, number>, id: number): string => {
     const found = id === 0 ? 'root' : [...names].find(([, number]) => number === id)?.[0];
@@ -117,7 +117,7 @@ function accountsOf(root: string): Accounts {
   return { user: numbersIn(join(root, 'etc/passwd')), group: numbersIn(join(root, 'etc/group')) };
 }
 
-/** Reads the third field of each line, by the first one. A link counts as no file: it could lead out of the image. */
+/** Maps names to ids. Symlinks are ignored: they could point outside the image. */
 function numbersIn(path: string): ReadonlyMap<string, number> {
   let text = '';
   try {

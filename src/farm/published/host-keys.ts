@@ -1,4 +1,4 @@
-// Derives the nodes' ssh host keys from the farm's secret, and keeps the public halves in state/ssh-host-keys.
+// Derives ssh host keys from the farm secret and caches the public keys in state/ssh-host-keys.
 import { createHash } from 'node:crypto';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,35 +8,35 @@ import { type HostKey, hostKeySeed, hostKeyText, publicPoint } from '../config/s
 
 export interface HostKeys {
   readonly of: (node: string) => HostKey;
-  /** Writes the keys that were asked for to the file. This saves the next process 0.4 ms of OpenSSL for each. */
+  /** Caches the keys used, saving the next process 0.4 ms each. */
   readonly save: () => void;
 }
 
-/** A line of the file: a hash of the key's seed, and the public half. The lines of another secret match no seed. */
+/** A seed hash and a public key. Lines from another secret never match. */
 const line = /^([0-9a-f]{32}) ([0-9A-Za-z+/]{43}=)$/gm;
 
 export function hostKeys(directory: string, secret: Buffer): HostKeys {
   const path = join(stateDirectory(directory), 'ssh-host-keys');
-  const kept = new Map([...readIfThere(path).matchAll(line)].map(([, id = '', point = '']) => [id, point]));
-  const asked = new Map<string, string>();
+  const cached = new Map([...readIfExists(path).matchAll(line)].map(([, id = '', point = '']) => [id, point]));
+  const used = new Map<string, string>();
   let isNew = false;
   return {
     of: (node) => {
       const seed = hostKeySeed(secret, node);
       const id = createHash('sha256').update(seed).digest('hex').slice(0, 32);
-      const known = kept.get(id);
+      const known = cached.get(id);
       const point = known ?? publicPoint(seed).toString('base64');
       isNew ||= known === undefined;
-      asked.set(id, point);
+      used.set(id, point);
       return hostKeyText(seed, Buffer.from(point, 'base64'));
     },
     save: () => {
-      if (isNew) replace(path, [...asked].map(([id, point]) => `${id} ${point}\n`).join(''));
+      if (isNew) replace(path, [...used].map(([id, point]) => `${id} ${point}\n`).join(''));
     },
   };
 }
 
-function readIfThere(path: string): string {
+function readIfExists(path: string): string {
   try {
     return readFileSync(path, 'latin1');
   } catch (error) {
@@ -46,14 +46,14 @@ function readIfThere(path: string): string {
   }
 }
 
-/** Errors that are ignored when the file is written: a command that only reads the farm may not be allowed to write, and works without the file. */
+/** Ignored write errors: the cache is optional, and read-only commands may lack permission. */
 const harmless: readonly (string | undefined)[] = ['EACCES', 'EPERM', 'EROFS', 'ENOSPC', 'EDQUOT'];
 
 function replace(path: string, text: string): void {
-  const beside = `${path}.${process.pid}`;
+  const tempPath = `${path}.${process.pid}`;
   try {
-    writeFileSync(beside, text, { mode: 0o600 });
-    renameSync(beside, path);
+    writeFileSync(tempPath, text, { mode: 0o600 });
+    renameSync(tempPath, path);
   } catch (error) {
     if (!harmless.includes(systemCode(error))) throw error;
   }

@@ -1,22 +1,22 @@
-// Reads farm.yaml and the overlay templates whenever they change, and publishes the new farm if farm.yaml is right.
+// Reloads farm.yaml and the overlays on change, and publishes the farm if it is valid.
 import { type FSWatcher, lstatSync, mkdirSync, realpathSync, watch } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { FarmError, sentence } from '../../base/errors.ts';
+import { FarmError, errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import type { OverlaySource } from '../../overlay/render.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import { configFile, overlayDirectory } from '../config/directory.ts';
-import { doubtsOf } from '../config/doubts.ts';
+import { configWarnings } from '../config/warnings.ts';
 import type { Farm, Network } from '../config/farm.ts';
 import { indexFarm, type Registry } from '../config/registry.ts';
 import { accountFiles, accountsDirectory } from '../config/server-account-files.ts';
 import { readKey } from '../edit/key-file.ts';
-import { type FarmOverlay, type OverlayFault, ownerFaults } from './farm-overlay.ts';
-import { OneAtATime } from './one-at-a-time.ts';
+import { type FarmOverlay, type OverlayProblem, ownerProblems } from './farm-overlay.ts';
+import { CoalescingRunner } from './coalescing-runner.ts';
 import { type PackedList, packList } from './packed-list.ts';
-import { type FarmReading, type ReadingOrder, readFarm } from './reading.ts';
+import { type FarmReading, type FarmReadRequest, readFarm } from './reading.ts';
 
-/** A farm with everything that is derived from farm.yaml and the templates. All parts belong to the same texts. */
+/** A consistent snapshot of the farm and everything derived from it. */
 export interface Published extends Registry {
   readonly farm: Farm;
   readonly overlay: readonly OverlayFile[];
@@ -32,15 +32,15 @@ export interface LiveFarmOptions {
   readonly log: Log;
   /** Directory of passwd, group and shadow for `users_from_server`. */
   readonly accounts?: string;
-  /** Reads the farm after a change. A server has another thread do it. */
-  readonly readAgain?: (order: ReadingOrder) => Promise<FarmReading>;
+  /** Reloads the farm; the server uses a worker thread. */
+  readonly readAgain?: (request: FarmReadRequest) => Promise<FarmReading>;
 }
 
-/** Milliseconds after a change before the farm is read: an editor writes, renames and sets times in one go. */
-const settleTime = 100;
+/** An editor's save is a burst of writes, renames and timestamp changes. */
+const debounceMs = 100;
 
-/** Milliseconds by which the time of a file may lag behind the clock: the kernel takes it from its last tick. */
-const tick = 20;
+/** File timestamps lag the clock by up to a kernel tick. */
+const timestampSlackMs = 20;
 
 export class LiveFarm {
   readonly directory: string;
@@ -49,7 +49,7 @@ export class LiveFarm {
   private current: Published;
   /** The rendered files of the published farm, if they came packed. */
   private packed: PackedList | undefined;
-  private overlayFaults: FarmOverlay['faults'] = [];
+  private overlayProblems: FarmOverlay['faults'] = [];
   /** The last good version of each overlay file, by its path. */
   private goodSources: ReadonlyMap<string, OverlaySource> = new Map();
   private readonly watchers: FSWatcher[] = [];
@@ -57,18 +57,18 @@ export class LiveFarm {
   private timer: NodeJS.Timeout | undefined;
   /** When the farm was last read, in milliseconds since the epoch. */
   private readAt = 0;
-  private readonly reloads = new OneAtATime(() => this.reload());
+  private readonly reloads = new CoalescingRunner(() => this.reload());
   private isClosed = false;
 
-  /** Reads the farm. Throws `FarmError` if farm.yaml is wrong; files of the overlays that are wrong are in `faults`. */
+  /** Throws `FarmError` if farm.yaml is invalid. Overlay errors go to `faults`. */
   constructor(options: LiveFarmOptions) {
     this.options = options;
     this.directory = options.directory;
     this.key = readKey(options.directory);
-    this.current = this.take(readFarm(this.nextOrder()));
+    this.current = this.applyReading(readFarm(this.nextRequest()));
   }
 
-  /** The last farm that was right. */
+  /** The last valid farm. */
   get published(): Published {
     return this.current;
   }
@@ -78,65 +78,65 @@ export class LiveFarm {
     return this.packed === undefined ? packList(this.current.overlay) : [...this.packed, ...packList(this.options.programFiles)];
   }
 
-  /** The files of the overlays that cannot be used, or not for all nodes. */
-  get faults(): readonly OverlayFault[] {
-    return this.presentFaults().map(({ cause: _, ...fault }) => fault);
+  /** Overlay files that are unusable for some or all nodes. */
+  get faults(): readonly OverlayProblem[] {
+    return this.currentProblems().map(({ cause: _, ...problem }) => problem);
   }
 
-  /** Throws the first fault of the overlays, for commands that must have all files. */
-  refuseFaults(): void {
-    const [fault] = this.presentFaults();
-    if (fault === undefined) return;
-    const { cause: error, hint } = fault;
+  /** Throws the first overlay error, for commands that need every file. */
+  assertOverlaysValid(): void {
+    const [problem] = this.currentProblems();
+    if (problem === undefined) return;
+    const { cause: error, hint } = problem;
     throw new FarmError(error.code, error.message, hint);
   }
 
-  /** Looks for the owners of files anew, because images change without a change of the overlays. */
-  private presentFaults(): FarmOverlay['faults'] {
+  /** Rechecks file owners, since images change independently of overlays. */
+  private currentProblems(): FarmOverlay['faults'] {
     const { farm, overlay } = this.current;
-    return [...this.overlayFaults.filter(({ cause }) => cause.code !== 'overlay.owner'), ...ownerFaults(farm, overlay)];
+    return [...this.overlayProblems.filter(({ cause }) => cause.code !== 'overlay.owner'), ...ownerProblems(farm, overlay)];
   }
 
   onPublish(listener: (published: Published) => void): void {
     this.listeners.push(listener);
   }
 
-  private nextOrder(): ReadingOrder {
+  private nextRequest(): FarmReadRequest {
     const { directory, builtinOverlay, accounts } = this.options;
     this.readAt = Date.now();
     return { directory, builtinOverlay, accounts, key: this.key, before: this.goodSources };
   }
 
-  /** Logs the doubts and new faults of a reading, and returns the farm to publish. */
-  private take({ farm, accountWarnings, warnings, files, map, faults, good, packed }: FarmReading): Published {
+  /** Logs warnings and new errors, and returns the farm to publish. */
+  private applyReading({ farm, accountWarnings, warnings, files, map, faults, good, packed }: FarmReading): Published {
     const { programFiles, log } = this.options;
     for (const warning of accountWarnings) log('warn', 'users.doubtful', { warning });
-    for (const { says, remedy } of doubtsOf(farm)) log('warn', 'config.doubtful', { warning: says, hint: remedy });
+    for (const { says, remedy } of configWarnings(farm)) log('warn', 'config.doubtful', { warning: says, hint: remedy });
     for (const warning of warnings) log('warn', 'overlay.warning', { warning });
     for (const { line, message } of map.warnings) log('warn', 'map.doubtful', { file: map.file, line, message });
-    // The farm is read again with every machine that is added: each fault is logged once.
-    const known = new Set(this.overlayFaults.map(({ cause }) => cause.message));
+    // Log each error once: every added machine causes a reload.
+    const known = new Set(this.overlayProblems.map(({ cause }) => cause.message));
     for (const { file, error, hint, kept, cause } of faults) if (!known.has(cause.message)) log('error', 'config.rejected', { file, error, hint, kept });
-    this.overlayFaults = faults;
+    this.overlayProblems = faults;
     this.goodSources = good;
     this.packed = packed;
     return { farm, overlay: [...files, ...programFiles], openmosixMap: map.text, ...indexFarm(farm) };
   }
 
-  /** Reads the farm again and publishes it to all listeners. An error is logged, and the last farm that was right stays published. */
+  /** Reloads and notifies listeners. On error, logs it and keeps the last valid farm. */
   async reload(): Promise<void> {
     const { log, readAgain = readFarm } = this.options;
     const before = this.current.farm;
     try {
-      const reading = await readAgain(this.nextOrder());
+      const reading = await readAgain(this.nextRequest());
       if (this.isClosed) return;
-      this.current = this.take(reading);
+      this.current = this.applyReading(reading);
     } catch (error) {
       const hint = error instanceof FarmError ? error.hint : undefined;
-      log('error', 'config.rejected', { error: sentence(error), hint, kept: 'the last good configuration' });
+      log('error', 'config.rejected', { error: errorMessage(error), hint, kept: 'the last good configuration' });
       return;
     }
-    if (bound(before) !== bound(this.current.farm)) {
+    if (startupSettingsKey(before) !== startupSettingsKey(this.current.farm)) {
       log('warn', 'config.restart', {
         reason: 'http_port, tls, tftp, nfs, batch, or interface or address of a network changed, or its dhcp: off',
         remedy: 'restart farm serve',
@@ -149,10 +149,10 @@ export class LiveFarm {
   private reloadSoon(): void {
     clearTimeout(this.timer);
     this.timer = undefined;
-    this.reloads.ask();
+    this.reloads.schedule();
   }
 
-  /** Reads the farm after a change that the watch of its files may not have noticed yet. */
+  /** Reloads without waiting for the file watcher. */
   readNow(): Promise<void> {
     this.reloadSoon();
     return this.reloads.done;
@@ -168,9 +168,9 @@ export class LiveFarm {
   watch(): void {
     const changed = (): void => {
       clearTimeout(this.timer);
-      this.timer = setTimeout(() => this.reloadSoon(), settleTime);
+      this.timer = setTimeout(() => this.reloadSoon(), debounceMs);
     };
-    // The directory is watched, not the file: editors and farm's commands replace farm.yaml by rename. If it is a symlink, they replace the file that it names.
+    // Watch directories: farm.yaml, or its symlink target, is replaced by rename.
     const config = join(this.directory, configFile);
     for (const path of new Set([config, realpathSync(config)])) this.follow(dirname(path), {}, (name) => (name === basename(path) ? changed() : undefined));
     const { accounts = accountsDirectory } = this.options;
@@ -181,18 +181,15 @@ export class LiveFarm {
     this.follow(overlays, { recursive: true }, (name) => (name !== null && this.isOldLink(join(overlays, name)) ? undefined : changed()));
   }
 
-  /**
-   * Returns true if `path` is a symlink that the farm has read already. Node.js watches the file to which a symlink leads: with a unit that is masked by a link
-   * to /dev/null, everything that any program throws away there would look like a change.
-   */
+  /** Detects an already loaded symlink. Node.js watches link targets, so with a masked unit every write to /dev/null would look like a change. */
   private isOldLink(path: string): boolean {
     const stat = lstatSync(path, { throwIfNoEntry: false });
-    return stat?.isSymbolicLink() === true && stat.ctimeMs < this.readAt - tick;
+    return stat?.isSymbolicLink() === true && stat.ctimeMs < this.readAt - timestampSlackMs;
   }
 
   private follow(directory: string, options: { recursive?: boolean }, changed: (name: string | null) => void): void {
     const unwatched = (error: unknown): void =>
-      this.options.log('error', 'config.unwatched', { directory, error: sentence(error), remedy: 'restart farm serve' });
+      this.options.log('error', 'config.unwatched', { directory, error: errorMessage(error), remedy: 'restart farm serve' });
     try {
       const watcher = watch(directory, options, (_event, name) => changed(name));
       watcher.on('error', unwatched);
@@ -212,13 +209,13 @@ export class LiveFarm {
 /** The farm as it is served now, for parts of the server that follow its changes. */
 export type FollowedFarm = Pick<LiveFarm, 'directory' | 'published' | 'onPublish'>;
 
-/** Returns true if the server listens to DHCP on the network's card: for this network, or for networks behind its relays. */
-export function hearsDhcp({ name, dhcp }: Network, networks: readonly Network[]): boolean {
+/** Returns true if DHCP is served on the network's NIC, directly or for relayed networks. */
+export function listensForDhcp({ name, dhcp }: Network, networks: readonly Network[]): boolean {
   return dhcp !== 'off' || networks.some((other) => other.link.kind === 'relayed' && other.link.via === name && other.dhcp !== 'off');
 }
 
-/** Returns a text of all values that the server reads only at its start. The server has to be restarted if the text changes. */
-function bound({ networks, httpPort, tls, tftp, nfs, batch }: Farm): string {
+/** Serializes the settings that require a restart when changed. */
+function startupSettingsKey({ networks, httpPort, tls, tftp, nfs, batch }: Farm): string {
   const direct = networks.filter(({ link }) => link.kind === 'direct');
   return JSON.stringify([
     httpPort,
@@ -226,6 +223,6 @@ function bound({ networks, httpPort, tls, tftp, nfs, batch }: Farm): string {
     tftp,
     nfs,
     batch !== undefined,
-    direct.map((network) => [network.link.interface, network.server, network.subnet.prefix, hearsDhcp(network, networks)]),
+    direct.map((network) => [network.link.interface, network.server, network.subnet.prefix, listensForDhcp(network, networks)]),
   ]);
 }

@@ -1,15 +1,15 @@
-// Lists the overlay templates of a farm, built-in ones and its own, and the nodes that each is for.
-import { nearest } from '../../base/complaints.ts';
+// Lists built-in and site overlay templates and the nodes they apply to.
+import { didYouMean } from '../../base/validation-errors.ts';
 import { FarmError } from '../../base/errors.ts';
 import { type OverlaySource, type RenderContext, renderOverlay } from '../../overlay/render.ts';
-import { landingPath, readOverlaySources } from '../../overlay/sources.ts';
-import { fitOf, parseTaggedName, type Tag } from '../../tree/tags/tags.ts';
+import { pathOnNode, readOverlaySources } from '../../overlay/sources.ts';
+import { rankTag, parseTaggedName, type Tag } from '../../tree/tags/tags.ts';
 import { type Farm, tagClient } from '../config/farm.ts';
 
-/** A template of one name. `path` has no `.hbs`, and its tags as they are written: a farm's own template with the same path replaces the built-in one. */
+/** `path` includes tags but not `.hbs`. */
 export interface OverlayTemplate {
   readonly path: string;
-  /** The farm's own template, which counts more than the built-in one. At least one of the two is there. */
+  /** The site template, which overrides the built-in one. At least one exists. */
   readonly own: OverlaySource | undefined;
   readonly builtin: OverlaySource | undefined;
 }
@@ -17,23 +17,19 @@ export interface OverlayTemplate {
 /** Returns all templates, sorted by path. */
 export function overlayTemplates(builtinDirectory: string, ownDirectory: string): readonly OverlayTemplate[] {
   const byPath = (directory: string): ReadonlyMap<string, OverlaySource> =>
-    new Map(readOverlaySources([directory]).map((source) => [landingPath(source), source]));
+    new Map(readOverlaySources([directory]).map((source) => [pathOnNode(source), source]));
   const [builtin, own] = [byPath(builtinDirectory), byPath(ownDirectory)];
   const paths = [...new Set([...builtin.keys(), ...own.keys()])].sort();
   return paths.map((path) => ({ path, own: own.get(path), builtin: builtin.get(path) }));
 }
 
-/** Returns the template that counts: the farm's own, or else the built-in one. */
-export function inForce({ own, builtin, path }: OverlayTemplate): OverlaySource {
+export function effectiveSource({ own, builtin, path }: OverlayTemplate): OverlaySource {
   const source = own ?? builtin;
   if (source === undefined) throw new Error(`${path} is in no overlay`);
   return source;
 }
 
-/**
- * Finds a template by its path, with or without a leading slash and `.hbs`, or by the path that nodes see if only one template has that.
- * Throws `FarmError` `overlay.missing`, `overlay.several`.
- */
+/** Finds a template by path (leading slash and `.hbs` optional) or unambiguous node-side path. Throws `FarmError` `overlay.missing`, `overlay.several`. */
 export function findTemplate(templates: readonly OverlayTemplate[], file: string): OverlayTemplate {
   const path = file.replace(/^\/+/, '').replace(/\.hbs$/, '');
   const named = templates.find((template) => template.path === path);
@@ -41,7 +37,7 @@ export function findTemplate(templates: readonly OverlayTemplate[], file: string
   const [version, ...further] = templates.filter((template) => plainPath(template.path) === path);
   if (version === undefined) {
     const known = templates.map((template) => plainPath(template.path));
-    throw new FarmError('overlay.missing', `no overlay has ${file}${nearest(path, known)}`, 'farm overlay list shows what there is');
+    throw new FarmError('overlay.missing', `no overlay has ${file}${didYouMean(path, known)}`, 'farm overlay list shows what there is');
   }
   if (further.length > 0) {
     throw new FarmError(
@@ -61,12 +57,11 @@ export function plainPath(path: string): string {
 /** The nodes that a template is for. */
 export type Audience =
   | { readonly kind: 'all' }
-  /** The template is for the nodes with these names. */
   | { readonly kind: 'some'; readonly nodes: readonly string[] }
-  /** The template is for some users of the nodes. The server learns the user with each request. */
+  /** Depends on the requesting user. */
   | { readonly kind: 'users' };
 
-/** Returns the nodes that the tags of a template allow. They may get another version of the file that fits better. */
+/** Returns the nodes matching a template's tags. A more specific version may still win. */
 export function audience(source: OverlaySource, farm: Farm, context: RenderContext): Audience {
   const tagsOf = renderOverlay([source], context).map(({ path }) => path.split('/').flatMap((part) => parseTaggedName(part)?.tag ?? []));
   if (tagsOf.some((tags) => tags.some(({ kind }) => kind === 'uid' || kind === 'gid'))) return { kind: 'users' };
@@ -76,10 +71,10 @@ export function audience(source: OverlaySource, farm: Farm, context: RenderConte
   for (const tags of tagsOf) {
     const single = tags.find((tag): tag is Extract<Tag, { kind: 'host' }> => tag.kind === 'host');
     const node = single === undefined ? undefined : byName.get(single.name);
-    // A file with the name of one node in its tags is compared with that node alone.
+    // With a host tag, only that node needs checking.
     for (const candidate of node === undefined ? farm.nodes : [node]) {
       const client = tagClient(farm, candidate);
-      if (tags.every((tag) => fitOf(tag, client) !== undefined)) found.add(candidate.name);
+      if (tags.every((tag) => rankTag(tag, client) !== undefined)) found.add(candidate.name);
     }
   }
   return found.size === farm.nodes.length && found.size > 0

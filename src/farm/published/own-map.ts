@@ -1,8 +1,8 @@
-// Makes openmosix.map from farm.yaml, or checks the map that a person wrote into the overlays against farm.yaml.
+// Generates openmosix.map from farm.yaml, or checks a hand-written one against it.
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Ipv4 } from '../../base/addresses.ts';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
+import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
 import type { Hosts } from '../../cluster/map/hosts.ts';
 import { formatMap, parseMap } from '../../cluster/map/map.ts';
 import type { MapWarning } from '../../cluster/map/map-entry.ts';
@@ -10,35 +10,35 @@ import { type ClusterMap, expandMap } from '../../cluster/map/nodes.ts';
 import { overlayDirectory } from '../config/directory.ts';
 import { type Farm, fqdn } from '../config/farm.ts';
 
-export interface MapInForce {
+export interface EffectiveMap {
   readonly text: string;
-  /** Path of the person's map; undefined if the map was made from farm.yaml. */
+  /** Path of the hand-written map; undefined if generated. */
   readonly file: string | undefined;
-  /** Differences between the person's map and farm.yaml. Both name nodes by their addresses, so both have to be right. */
+  /** Mismatches with farm.yaml. Both identify nodes by address, so they must agree. */
   readonly warnings: readonly MapWarning[];
 }
 
-/** Makes the map from farm.yaml. It is a comment only if there are no nodes. */
+/** Generates the map; without nodes it has only a comment. */
 export function farmMap(farm: Farm): string {
   return formatMap(farm.nodes, `openmosix.map of the farm ${farm.name}, made from its farm.yaml`);
 }
 
-/** Returns the path of a person's map. It lies in the farm's overlays, like all files that replace others on the nodes. */
+/** Returns the overlay path of a hand-written map. */
 export function ownMapPath(directory: string): string {
   return join(overlayDirectory(directory), 'etc', 'openmosix.map');
 }
 
-/** Returns the map that nodes get. Throws the `FarmError`s of `parseMap` and `expandMap` if a person's map is wrong. */
-export function mapInForce(farm: Farm, directory: string): MapInForce {
+/** Returns the map that nodes get. Throws as `parseMap` and `expandMap` for an invalid hand-written map. */
+export function effectiveMap(farm: Farm, directory: string): EffectiveMap {
   const file = ownMapPath(directory);
   let text: string;
   try {
-    // To read a FIFO could take forever.
+    // Reading a FIFO could block forever.
     if (!statSync(file).isFile()) throw new Error('it is no file');
     text = readFileSync(file, 'utf8');
   } catch (error) {
     if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ENOTDIR') return { text: farmMap(farm), file: undefined, warnings: [] };
-    throw new FarmError('map.unreadable', `${file} cannot be read: ${sentence(error)}`, 'check its permissions', error);
+    throw new FarmError('map.unreadable', `${file} cannot be read: ${errorMessage(error)}`, 'check its permissions', error);
   }
   return { text, file, warnings: checkMap(text, farm, file) };
 }
@@ -49,7 +49,7 @@ export function checkMap(text: string, farm: Farm, source: string): readonly Map
   return [...warnings, ...disagreements(expandMap(entries, hostsOf(farm), source), farm)];
 }
 
-/** Returns the names of /etc/hosts on the nodes, where they look up the names of a map. */
+/** Returns the nodes' /etc/hosts entries, which resolve names in the map. */
 function hostsOf(farm: Farm): Hosts {
   const hosts = new Map<string, Ipv4[]>();
   for (const node of farm.nodes) for (const each of [node.name, fqdn(farm, node)]) hosts.set(each.toLowerCase(), [node.address]);

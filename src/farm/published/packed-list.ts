@@ -1,21 +1,21 @@
-// Packs a long list for another thread or process in pieces, so that the receiver can unpack it between the answers to its clients.
+// Serializes a long list in chunks, so that the receiver can unpack it without blocking its event loop.
 import { deserialize, serialize } from 'node:v8';
 import type { Steps } from '../../base/steps.ts';
 
-/** The pieces of a list. Two packed lists are joined by joining their pieces. */
+/** Packed lists can be concatenated. */
 export type PackedList = readonly Uint8Array[];
 
-/** Items in a piece: unpacking so many small objects takes about a millisecond. */
-const pieceLength = 256;
+/** A chunk takes about a millisecond to unpack. */
+const chunkLength = 256;
 
 export function packList(items: readonly unknown[]): PackedList {
-  return Array.from({ length: Math.ceil(items.length / pieceLength) }, (_, index) => serialize(items.slice(index * pieceLength, (index + 1) * pieceLength)));
+  return Array.from({ length: Math.ceil(items.length / chunkLength) }, (_, index) => serialize(items.slice(index * chunkLength, (index + 1) * chunkLength)));
 }
 
-export function* unpackingList<Item>(pieces: PackedList): Steps<Item[]> {
+export function* unpackingList<Item>(chunks: PackedList): Steps<Item[]> {
   const items: Item[] = [];
-  for (const piece of pieces) {
-    items.push(...deserialize(piece));
+  for (const chunk of chunks) {
+    items.push(...deserialize(chunk));
     yield;
   }
   return items;

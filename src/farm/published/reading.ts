@@ -1,4 +1,4 @@
-// Reads everything that a farm is made of. Question and answer are plain values, so that another thread can do it.
+// Loads a whole farm. Input and output are plain data, so it can run in a worker thread.
 
 import type { OverlaySource } from '../../overlay/render.ts';
 import { loadFarm } from '../config/config.ts';
@@ -9,7 +9,7 @@ import { type FarmOverlay, renderFarmOverlay } from './farm-overlay.ts';
 import { hostKeys } from './host-keys.ts';
 import { type PackedList, packList } from './packed-list.ts';
 
-export interface ReadingOrder {
+export interface FarmReadRequest {
   readonly directory: string;
   readonly builtinOverlay: string;
   /** Directory of passwd, group and shadow for `users_from_server`. */
@@ -22,12 +22,12 @@ export interface ReadingOrder {
 export interface FarmReading extends FarmOverlay {
   readonly farm: Farm;
   readonly accountWarnings: readonly string[];
-  /** `files` as they came from another thread; absent if this one has rendered them. */
+  /** `files` as received from a worker, if any. */
   readonly packed?: PackedList;
 }
 
-/** Throws `FarmError` if anything but a file of the overlays is wrong. */
-export function readFarm({ directory, builtinOverlay, accounts, key, before }: ReadingOrder): FarmReading {
+/** Throws `FarmError` for anything but overlay file errors. */
+export function readFarm({ directory, builtinOverlay, accounts, key, before }: FarmReadRequest): FarmReading {
   const written = loadFarm(directory);
   const found = readServerAccounts(written, accounts);
   const farm = found === undefined ? written : withServerAccounts(written, found);
@@ -38,8 +38,8 @@ export function readFarm({ directory, builtinOverlay, accounts, key, before }: R
   return { ...overlay, faults, farm, accountWarnings: found?.warnings ?? [] };
 }
 
-/** Reads the farm for another thread. A farm of 1,000 nodes has 5,000 files, which that thread must not unpack in one go. */
-export function readPackedFarm(order: ReadingOrder): Omit<FarmReading, 'files'> & { readonly packed: PackedList } {
-  const { files, ...rest } = readFarm(order);
+/** Returns the files in chunks: 1,000 nodes have 5,000, too many to unpack at once. */
+export function readPackedFarm(request: FarmReadRequest): Omit<FarmReading, 'files'> & { readonly packed: PackedList } {
+  const { files, ...rest } = readFarm(request);
   return { ...rest, packed: packList(files) };
 }

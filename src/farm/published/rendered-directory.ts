@@ -1,4 +1,4 @@
-// Writes rendered overlays to a directory, for `farm render`: replaces it as a whole, and refuses one with other files.
+// Writes rendered overlays for `farm render`, replacing the whole directory unless it contains foreign files.
 import { createHash } from 'node:crypto';
 import {
   chmodSync,
@@ -30,36 +30,36 @@ import type { OverlayFile } from '../../tree/graft.ts';
 /** Name of the manifest, which has a line for each written file: mode, SHA-256 of the content or link, and path. */
 const manifestName = '.farm-rendered';
 
-/** The earliest file time. Times are made of the contents, within a year: equal contents give equal trees, and NFS clients notice a change (RFC 1813 4.11). */
-const firstTime = Date.UTC(2000) / 1000;
-const times = 365 * 86_400;
+/** Mtimes derive from content hashes, within a year of this date: output is reproducible, and NFS clients notice changes (RFC 1813 4.11). */
+const baseMtime = Date.UTC(2000) / 1000;
+const mtimeRangeSeconds = 365 * 86_400;
 
 /** Writes `files` to `out`, or leaves `out` as it is if it has the same files. Root sets owners, too. Throws `FarmError` `render.foreign` if `out` has files that this function did not write. */
 export function writeRendered(out: string, files: readonly OverlayFile[]): void {
   const target = resolve(out);
   const old = ownFiles(target);
-  if (old !== undefined && hasJust(old, files)) return;
+  if (old !== undefined && isUpToDate(old, files)) return;
   makeDirectory(dirname(target));
-  const beside = mkdtempSync(`${target}.new-`);
+  const staging = mkdtempSync(`${target}.new-`);
   const made = new Set(['.']);
   try {
-    const lines = files.map((file) => writeFile(beside, file, made, { directory: target, files: old?.files ?? new Map() }));
-    writeFileSync(`${beside}/${manifestName}`, lines.join(''), { mode: 0o600 });
-    lutimesSync(`${beside}/${manifestName}`, firstTime, firstTime);
-    finish(Buffer.from(beside));
-    if (old === undefined) renameSync(beside, target);
-    else swap(beside, target);
+    const lines = files.map((file) => writeFile(staging, file, made, { directory: target, files: old?.files ?? new Map() }));
+    writeFileSync(`${staging}/${manifestName}`, lines.join(''), { mode: 0o600 });
+    lutimesSync(`${staging}/${manifestName}`, baseMtime, baseMtime);
+    finish(Buffer.from(staging));
+    if (old === undefined) renameSync(staging, target);
+    else swap(staging, target);
   } catch (error) {
-    rmSync(beside, { recursive: true, force: true });
+    rmSync(staging, { recursive: true, force: true });
     throw error;
   }
 }
 
-function swap(beside: string, target: string): void {
+function swap(staging: string, target: string): void {
   const old = mkdtempSync(`${target}.old-`);
   renameSync(target, `${old}/tree`);
   try {
-    renameSync(beside, target);
+    renameSync(staging, target);
   } catch (error) {
     renameSync(`${old}/tree`, target);
     throw error;
@@ -82,14 +82,11 @@ type Manifest = ReadonlyMap<string, Listed>;
 interface Listed {
   readonly mode: string;
   readonly sum: string;
-  /** The present owner and size of the file, if the file still has the time that was given to it. */
+  /** Current owner and size, if the mtime is unchanged. */
   found?: { readonly uid: number; readonly gid: number; readonly size: number };
 }
 
-/**
- * Writes one file, and returns its line of the manifest. A file that the older directory has is linked from there. System calls are few, because a farm of 10,000 nodes
- * has 30,000 files: `made` has the directories that exist already.
- */
+/** Writes a file, or hard-links an unchanged one, and returns its manifest line. `made` caches existing directories, as 10,000 nodes have 30,000 files. */
 function writeFile(top: string, { path, mode, uid, gid, body }: OverlayFile, made: Set<string>, older: Older): string {
   const whole = `${top}/${path}`;
   const at = bytesOrText(whole);
@@ -115,7 +112,7 @@ function writeFile(top: string, { path, mode, uid, gid, body }: OverlayFile, mad
   const file = openSync(at, 'wx', 0o600);
   try {
     writeFileSync(file, bytes);
-    // The owner goes before the mode, because a change of the owner clears the set-id bits. The file belongs to root already.
+    // chown before chmod, since it clears set-id bits. The file is already root's.
     if (isRoot && (uid !== 0 || gid !== 0)) fchownSync(file, uid, gid);
     if (mode !== 0o600) fchmodSync(file, mode);
     futimesSync(file, timeOf(sum), timeOf(sum));
@@ -130,7 +127,7 @@ function line(mode: string, sum: string, path: string): string {
 }
 
 function timeOf(sum: string): number {
-  return firstTime + (Number.parseInt(sum.slice(0, 8), 16) % times);
+  return baseMtime + (Number.parseInt(sum.slice(0, 8), 16) % mtimeRangeSeconds);
 }
 
 /** Returns a path for the file system. `path` has one character for each byte. */
@@ -138,22 +135,19 @@ function bytesOrText(path: string): Buffer | string {
   return /[\x80-\xff]/.test(path) ? Buffer.from(path, 'latin1') : path;
 }
 
-/**
- * Returns false if the file has another owner, was copied without its time, or lost bytes: after a power failure, a file can have its name and time but be
- * empty.
- */
+/** Checks owner, mtime and size: a power failure can leave an empty file with the right mtime. */
 function isIntact({ found }: Listed, uid: number, gid: number, size: number): boolean {
   return found?.size === size && (!isRoot || (found.uid === uid && found.gid === gid));
 }
 
 /** Returns true if writing `files` again would change nothing. */
-function hasJust({ files: listed, isWhole }: Written, files: readonly OverlayFile[]): boolean {
+function isUpToDate({ files: listed, isWhole }: Written, files: readonly OverlayFile[]): boolean {
   if (!isWhole || listed.size !== files.length) return false;
   return files.every(({ path, mode, uid, gid, body }) => {
-    const there = listed.get(Buffer.from(path, 'latin1').toString());
+    const entry = listed.get(Buffer.from(path, 'latin1').toString());
     const bytes = body.kind === 'symlink' ? Buffer.from(body.target) : body.kind === 'bytes' ? body.bytes : readFileSync(body.path);
-    if (there === undefined || !isIntact(there, uid, gid, bytes.length) || there.sum !== sha256(bytes)) return false;
-    return body.kind === 'symlink' ? there.mode.startsWith('12') : there.mode === (constants.S_IFREG | mode).toString(8);
+    if (entry === undefined || !isIntact(entry, uid, gid, bytes.length) || entry.sum !== sha256(bytes)) return false;
+    return body.kind === 'symlink' ? entry.mode.startsWith('12') : entry.mode === (constants.S_IFREG | mode).toString(8);
   });
 }
 
@@ -168,11 +162,11 @@ function finish(directory: Buffer): void {
   lutimesSync(directory, time, time);
 }
 
-/** Returns the time of a directory, which is made of the names in it. */
+/** Derives a directory's mtime from its entry names. */
 function namesTime(names: readonly Buffer[]): number {
   const hash = createHash('sha256');
   for (const name of [...names].sort(Buffer.compare)) hash.update(name).update('\0');
-  return firstTime + (hash.digest().readUInt32BE(0) % times);
+  return baseMtime + (hash.digest().readUInt32BE(0) % mtimeRangeSeconds);
 }
 
 function child(directory: Buffer, name: Buffer): Buffer {
@@ -216,7 +210,7 @@ function ownFiles(target: string): Written | undefined {
     [...text.matchAll(/^(\d+) ([0-9a-f]{64}) (.*)$/gm)].map(([, mode = '', sum = '', path = '']): [string, Listed] => [path, { mode, sum }]),
   );
   const found: Found = { others: [], files: 0, asFinished: true };
-  lookBelow(Buffer.from(target), '', listed, found);
+  scanDirectory(Buffer.from(target), '', listed, found);
   const { others } = found;
   const [first] = others;
   if (first !== undefined) throw foreign(target, `${first}${others.length === 1 ? ' was' : ` and ${others.length - 1} more were`} put there or changed since`);
@@ -231,21 +225,21 @@ interface Found {
   asFinished: boolean;
 }
 
-function lookBelow(directory: Buffer, above: string, listed: Manifest, found: Found): void {
+function scanDirectory(directory: Buffer, above: string, listed: Manifest, found: Found): void {
   const entries = readdirSync(directory, { withFileTypes: true, encoding: 'buffer' });
   const { mode, mtimeMs } = lstatSync(directory);
   found.asFinished &&= (mode & 0o7777) === directoryMode && mtimeMs === namesTime(entries.map(({ name }) => name)) * 1000;
   for (const entry of entries) {
     const path = `${above}${entry.name.toString()}`;
     const at = child(directory, entry.name);
-    if (entry.isDirectory()) lookBelow(at, `${path}/`, listed, found);
+    if (entry.isDirectory()) scanDirectory(at, `${path}/`, listed, found);
     else if (path === manifestName) continue;
     else if (isListed(at, path, listed)) found.files++;
     else found.others.push(path);
   }
 }
 
-/** Returns true if a file is as the manifest lists it. A file that still has its time, which is made of the content, is not read: nobody changes a file and keeps its time by mistake. */
+/** Checks a file against the manifest. A matching content-derived mtime is trusted without reading the file. */
 function isListed(at: Buffer, path: string, listed: Manifest): boolean {
   const entry = listed.get(path);
   if (entry === undefined) return false;

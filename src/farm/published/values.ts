@@ -1,4 +1,4 @@
-// Makes the values that overlay templates can use: docs/reference/templates.md.
+// Builds the overlay template context. See docs/reference/templates.md.
 import { createHmac } from 'node:crypto';
 import { type Ipv4, ipv4FromNumber, type Mac } from '../../base/addresses.ts';
 import type { RenderContext } from '../../overlay/render.ts';
@@ -6,9 +6,9 @@ import type { UserAccount } from '../config/accounts.ts';
 import { type Farm, type FarmOption, fqdn, type Network, type Node, type Profile, serverName } from '../config/farm.ts';
 import { openmosixLines } from '../config/openmosix-setting.ts';
 import { type HostKey, hostKeySeed, hostKeyText, publicPoint } from '../config/ssh-keys.ts';
-import { joinedVars } from '../config/vars.ts';
+import { mergeVars } from '../config/vars.ts';
 
-/** Returns the values for a farm. Values that a farm does not have are left out, not empty, because templates test for them. `key` is the farm's secret, `map` the text of openmosix.map, and `hostKey` returns the ssh host key of a node. */
+/** Missing values are omitted rather than empty, because templates test for them. `key` is the farm secret and `map` the text of openmosix.map. */
 export function templateValues(farm: Farm, key: Buffer, map: string, hostKey = (node: string): HostKey => derivedHostKey(key, node)): RenderContext {
   const [main] = farm.networks;
   const server = serverName(farm);
@@ -44,9 +44,9 @@ function userValues({ fullName, password, ...user }: UserAccount): { readonly na
   };
 }
 
-/** Returns the values that templates for all nodes get: those of the farm itself. */
+/** Returns the farm-wide `vars`. */
 function farmVars({ vars }: Farm): object {
-  return joinedVars([{ where: 'farm', vars }]).vars;
+  return mergeVars([{ where: 'farm', vars }]).vars;
 }
 
 function derivedHostKey(key: Buffer, node: string): HostKey {
@@ -54,7 +54,7 @@ function derivedHostKey(key: Buffer, node: string): HostKey {
   return hostKeyText(seed, publicPoint(seed));
 }
 
-/** Returns the values of all nodes. Nodes with equal networks or profiles share the same objects, so that a template is rendered once for all nodes that it cannot tell apart. */
+/** Nodes share their network and profile objects, so a template is rendered once per distinct input. */
 function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey): RenderContext['nodes'] {
   const network = memoized(networkValues);
   const profile = memoized((of: Profile) => ({
@@ -62,7 +62,7 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
     homes: farm.users.filter(({ home }) => !of.shared.some(({ path }) => isIn(home, path))).map(({ home, uid, gid }) => ({ path: home, uid, gid })),
     openmosix: openmosixLines(of.openmosix),
   }));
-  const vars = memoized((layers: Node['vars']) => joinedVars(layers).vars);
+  const vars = memoized((layers: Node['vars']) => mergeVars(layers).vars);
   const servers = memoized((of: Network) => memoized((by: Profile) => ntpServers([by.options, of.options, farm.options])));
   return farm.nodes.map((node) => {
     const { shared, homes, openmosix } = profile(node.profile);
@@ -71,7 +71,7 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
       fqdn: fqdn(farm, node),
       id: node.id,
       address: node.address,
-      otherMacs: node.otherMacs ?? noCards,
+      otherMacs: node.otherMacs ?? noMacs,
       network: network(node.network),
       profile: node.profile.name,
       image: node.profile.image,
@@ -89,7 +89,7 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
   });
 }
 
-const noCards: readonly Mac[] = [];
+const noMacs: readonly Mac[] = [];
 
 function memoized<Key extends object, Value>(make: (key: Key) => Value): (key: Key) => Value {
   const known = new Map<Key, Value>();
@@ -114,7 +114,7 @@ export function ntpServers(options: readonly (readonly FarmOption[])[]): readonl
   return Array.from({ length: Math.floor(data.length / 4) }, (_, index) => ipv4FromNumber(data.readUInt32BE(index * 4)));
 }
 
-/** Returns a node's machine-id(5): 32 hex digits, made of the MAC address or else the name. It differs between farms, and tells nothing of the hardware. */
+/** Derives machine-id(5) from the MAC address or name. It differs between farms and does not reveal the hardware. */
 function machineId(key: Buffer, node: Node): string {
   return createHmac('sha256', key)
     .update(`machine-id\0${node.mac ?? node.name}`)
@@ -127,7 +127,7 @@ function agentKey(key: Buffer): Buffer {
   return createHmac('sha256', key).update('agent').digest();
 }
 
-/** Returns the nodes' secret in the form in which they read it from /etc/farm/key, and sign with it. */
+/** Returns the nodes' signing key as they read it from /etc/farm/key. */
 export function nodesKey(key: Buffer): Buffer {
   return Buffer.from(agentKey(key).toString('hex'), 'latin1');
 }

@@ -1,29 +1,29 @@
-// Connects the lock service to the farm: the files that nodes may lock, and locks of nodes that move or leave.
+// Connects the lock service to the farm: checks access, and releases locks of readdressed or removed nodes.
 import type { Ipv4 } from '../../base/addresses.ts';
 import type { Log } from '../../base/log.ts';
 import type { NfsExports } from '../../nfs/exports.ts';
 import { FileHandles } from '../../nfs/handles.ts';
-import { lockedFields, lockedName, lockQuestions } from '../../nlm/questions.ts';
+import { decodeLockHandle, lockFileIdentity, createLockAccessChecks } from '../../nlm/access-checks.ts';
 import { type Locks, openLocks } from '../../nlm/server.ts';
 import { locksJournal } from '../config/directory.ts';
 import { firstSharedOwner } from '../config/shared.ts';
 import type { FollowedFarm } from '../published/live.ts';
 import { handleKey } from '../published/values.ts';
 
-/** Opens the lock service. It tells former holders that their locks are lost, so that only a server that serves files may call this. Throws what `openLocks` throws. */
+/** Notifies former holders of lost locks, so only a file-serving server may call this. Throws as `openLocks`. */
 export function openFarmLocks(live: FollowedFarm, key: Buffer, views: NfsExports, log: Log): Locks {
   const handles = new FileHandles(handleKey(key));
   const ownFile = (handle: Buffer, client: Ipv4): string | undefined => {
-    const fields = lockedFields(handles, handle);
+    const fields = decodeLockHandle(handles, handle);
     if (fields === undefined || fields.owner >= firstSharedOwner) return undefined;
-    return live.published.byAddress.get(client)?.id === fields.owner ? lockedName(fields) : undefined;
+    return live.published.byAddress.get(client)?.id === fields.owner ? lockFileIdentity(fields) : undefined;
   };
-  const common = lockQuestions({ handles, exports: views, admits: (client) => live.published.byAddress.has(client) });
+  const common = createLockAccessChecks({ handles, exports: views, admits: (client) => live.published.byAddress.has(client) });
   const locks = openLocks({
     path: locksJournal(live.directory),
-    questions: {
+    callbacks: {
       ...common,
-      // Another process may have the node's private tree, and cannot be asked. Only the node itself can open files there, so it may lock them.
+      // Another process may own the private tree. Only its node can open those files, so allow the lock.
       identify: (handle, client) => ownFile(handle, client) ?? common.identify(handle, client),
       permit: (handle, caller, exclusive) => (ownFile(handle, caller.client) === undefined ? common.permit(handle, caller, exclusive) : 'yes'),
     },

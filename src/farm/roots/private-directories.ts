@@ -1,23 +1,22 @@
-// Lists, measures and removes the directories of private trees in state/private, for `farm private`.
-// Its functions work with or without a running server. views.ts opens a private tree to serve it to its node.
+// Lists, measures and removes private trees in state/private for `farm private`, with or without a running server.
 
 import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
-import { syncDirectory } from '../../base/journal.ts';
-import { atOnce, type Steps } from '../../base/steps.ts';
+import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { syncDirectory } from '../../base/journal/journal.ts';
+import { runToCompletion, type Steps } from '../../base/steps.ts';
 import { filesIn } from '../../tree/private/contents.ts';
 import { lastVersion, readPrivate } from '../../tree/private/read-private.ts';
 import { privateDirectory, stateDirectory } from '../config/directory.ts';
-import { isHeld } from './held-moment.ts';
-import { byServerOrHere } from './server-lock.ts';
+import { isHeld } from './backup-hold.ts';
+import { runOnServerOrLocally } from './server-lock.ts';
 
 /** Path on the control socket: a POST with a node's name wipes its private tree. */
 export const wipePath = '/private/wipe';
 
-/** Beginning of the name that a wiped tree gets before it is removed, so that a crash leaves no half tree under the node's name. */
+/** A tree is renamed before removal, so a crash leaves no partial tree under the node's name. */
 const wipedPrefix = '.wiped-';
 
 export interface PrivateTree {
@@ -51,7 +50,7 @@ export function privateTree(farm: string, node: string): PrivateTree {
   return { node, bytes, objects, version: state.start?.version, changed };
 }
 
-/** Returns the image version over which each private tree was last opened, by node. Throws `private.unreadable`: a version that cannot be read may be needed. */
+/** Returns each private tree's base image version. Throws `private.unreadable`, since an unknown version may be in use. */
 export function recordedVersions(farm: string): ReadonlyMap<string, string> {
   const versions = new Map<string, string>();
   for (const node of privateTrees(farm)) {
@@ -59,7 +58,7 @@ export function recordedVersions(farm: string): ReadonlyMap<string, string> {
       const version = lastVersion(privateDirectory(farm, node));
       if (version !== undefined) versions.set(node, version);
     } catch (error) {
-      throw new FarmError('private.unreadable', `the private tree of ${node} cannot be read: ${sentence(error)}`, 'check the disk', error);
+      throw new FarmError('private.unreadable', `the private tree of ${node} cannot be read: ${errorMessage(error)}`, 'check the disk', error);
     }
   }
   return versions;
@@ -80,15 +79,15 @@ export function installReplacement(farm: string, node: string): void {
 
 /** Removes the directory of a private tree. A replacement takes its place before any file is deleted. */
 export function removePrivate(farm: string, node: string): void {
-  atOnce(removingPrivate(farm, node));
+  runToCompletion(removingPrivate(farm, node));
 }
 
 /** Does the work of `removePrivate` in steps. */
 export function* removingPrivate(farm: string, node: string): Steps {
   const top = join(stateDirectory(farm), 'private');
-  const aside = join(top, `${wipedPrefix}${node}-${randomBytes(4).toString('hex')}`);
+  const trashPath = join(top, `${wipedPrefix}${node}-${randomBytes(4).toString('hex')}`);
   try {
-    renameSync(join(top, node), aside);
+    renameSync(join(top, node), trashPath);
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return installReplacement(farm, node);
     throw error;
@@ -96,17 +95,17 @@ export function* removingPrivate(farm: string, node: string): Steps {
   try {
     installReplacement(farm, node);
   } catch (error) {
-    renameSync(aside, join(top, node));
+    renameSync(trashPath, join(top, node));
     throw error;
   }
   syncDirectory(top);
-  const contents = join(aside, 'content');
-  const isOwn = [aside, contents].every((path) => lstatSync(path, { throwIfNoEntry: false })?.isDirectory()); // a symlink is not followed
+  const contents = join(trashPath, 'content');
+  const isOwn = [trashPath, contents].every((path) => lstatSync(path, { throwIfNoEntry: false })?.isDirectory()); // a symlink is not followed
   for (const file of isOwn ? filesIn(contents) : []) {
     rmSync(join(contents, file), { recursive: true, force: true });
     yield;
   }
-  rmSync(aside, { recursive: true, force: true });
+  rmSync(trashPath, { recursive: true, force: true });
 }
 
 /** Completes the wipes and replacements that a crash has interrupted. */
@@ -123,5 +122,5 @@ export function finishWiping(farm: string): void {
 export async function wipePrivate(farm: string, node: string, clock: Clock): Promise<void> {
   if (isHeld(farm)) throw new FarmError('private.refused', `a backup reads what ${node} has written`, 'wipe it when the backup has ended');
   rmSync(replacementDirectory(farm, node), { recursive: true, force: true }); // left by a restore that was killed
-  await byServerOrHere(farm, { path: wipePath, body: node, here: () => removePrivate(farm, node), meanwhile: 'a private tree is being wiped' }, clock);
+  await runOnServerOrLocally(farm, { path: wipePath, body: node, runLocally: () => removePrivate(farm, node), busyMessage: 'a private tree is being wiped' }, clock);
 }

@@ -1,33 +1,33 @@
-// Changes what the running server has in memory: the server does it, or this process if none runs, which holds the server's lock meanwhile.
+// Runs a state change in the server, or locally under the server's lock if none is running.
 import type { Clock } from '../../base/clock.ts';
 import { FarmError } from '../../base/errors.ts';
 import { startHttpServer } from '../../boot/http/server.ts';
 import { controlSocket } from '../config/directory.ts';
-import { askServer } from '../edit/ask-server.ts';
+import { callServer } from '../edit/control-client.ts';
 
-const answerPatience = 60_000;
+const replyTimeoutMs = 60_000;
 
 export interface ServerWork {
-  /** Path on the control socket that makes the server do the work. */
+  /** Control socket endpoint. */
   readonly path: string;
   /** Body of the POST to that path. */
   readonly body: string;
   /** Does the work while no server can start. */
-  readonly here: () => void;
-  /** What a server is told that starts meanwhile: `a private tree is being wiped`. */
-  readonly meanwhile: string;
+  readonly runLocally: () => void;
+  /** Shown to a server that starts meanwhile: `a private tree is being wiped`. */
+  readonly busyMessage: string;
 }
 
-/** Lets the running server do the work, or does it here. Throws `private.refused`. */
-export async function byServerOrHere(farm: string, work: ServerWork, clock: Clock): Promise<void> {
+/** Throws `private.refused`. */
+export async function runOnServerOrLocally(farm: string, work: ServerWork, clock: Clock): Promise<void> {
   if (await doneByServer(farm, work)) return;
-  const lock = await lockServer(farm, work.meanwhile, clock);
+  const lock = await lockServer(farm, work.busyMessage, clock);
   if (lock === undefined) {
     if (await doneByServer(farm, work)) return;
-    throw new FarmError('private.refused', 'a server starts or ends at this moment', 'try again');
+    throw new FarmError('private.refused', 'a server is starting or stopping', 'try again');
   }
   try {
-    work.here();
+    work.runLocally();
   } finally {
     await lock.close();
   }
@@ -44,7 +44,7 @@ export async function lockServer(farm: string, meanwhile: string, clock: Clock):
 
 /** Asks the running server to do the work. Returns false if no server runs. */
 async function doneByServer(farm: string, { path, body }: ServerWork): Promise<boolean> {
-  const answer = await askServer(farm, path, answerPatience, body);
+  const answer = await callServer(farm, path, replyTimeoutMs, body);
   if (answer === undefined || answer.status === 200) return answer !== undefined;
   throw new FarmError('private.refused', `the running server did not do it: ${answer.text.trim()}`, 'see its log');
 }

@@ -1,4 +1,4 @@
-// Fills a new shared path with the files that the image has there, so that none disappear from the nodes.
+// Seeds a new shared path from the image, so that mounting it hides no files.
 import {
   chmodSync,
   closeSync,
@@ -15,7 +15,7 @@ import {
   symlinkSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { writeAll } from '../../base/journal-lines.ts';
+import { writeAll } from '../../base/journal/lines.ts';
 import { type Base, type BaseObject, type Content, resolveBasePath } from '../../tree/base.ts';
 import type { ObjectId, Timestamp } from '../../tree/tree.ts';
 import { allSharedDirectory, sharedDirectory, stateDirectory } from '../config/directory.ts';
@@ -24,43 +24,37 @@ import { underLock } from '../edit/config-lock.ts';
 /** Mode of the shared directory if the image has no such directory. */
 const plainMode = 0o755;
 
-const pieceBytes = 1024 * 1024;
+const chunkBytes = 1024 * 1024;
 
-/**
- * Makes the directory of a shared path, and returns the paths of the image that were left out; undefined if the directory was there. It takes a lock: an NFS
- * process and the thread that makes homes may come at the same time.
- */
+/** Creates a shared path's directory and returns the skipped image paths; undefined if it existed. Locks, as an NFS process may race with home creation. */
 export async function makeShared(farm: string, path: string, image: Base | undefined): Promise<readonly string[] | undefined> {
   const directory = sharedDirectory(farm, path);
   if (existsSync(directory)) return undefined;
-  // Only root may enter the directory: users of the server must not reach the set-uid programs that root of a node puts there.
+  // Root only: server users must not reach set-uid programs written by a node.
   mkdirSync(allSharedDirectory(farm), { recursive: true, mode: 0o700 });
   const make = () => (existsSync(directory) ? undefined : makeFromImage(directory, path, image));
   return await underLock(join(stateDirectory(farm), 'shared.lock'), make, 'making a shared path');
 }
 
-/**
- * Makes `directory` for the shared `path`, as a copy of that directory in `image` if there is one. The copy appears at once, by a rename. Returns the paths
- * that were left out: devices, FIFOs and sockets, which belong to one machine. Throws errors of the file system; then `directory` does not exist.
- */
+/** Atomically creates `directory` as a copy of the image's `path`, if any. Returns the skipped devices, FIFOs and sockets. On a file system error, throws without creating it. */
 function makeFromImage(directory: string, path: string, image: Base | undefined): readonly string[] {
   const parent = dirname(directory);
-  // The copy is made beside `directory`, in the same file system. An older copy there was left by a crash, because a farm has one server.
-  const unfinished = join(parent, `.${basename(directory)}.new`);
+  // Stage on the same file system. With only one server, an existing copy is a crash leftover.
+  const staging = join(parent, `.${basename(directory)}.new`);
   mkdirSync(parent, { recursive: true });
-  rmSync(unfinished, { recursive: true, force: true });
+  rmSync(staging, { recursive: true, force: true });
   const origin = image === undefined ? undefined : resolveBasePath(image, path);
   const leftOut: string[] = [];
-  if (image === undefined || origin?.kind !== 'directory') makeDirectory(Buffer.from(unfinished), plainMode);
-  else copy(image, origin, Buffer.from(unfinished), '', { leftOut, links: new Map() });
-  renameSync(unfinished, directory);
+  if (image === undefined || origin?.kind !== 'directory') makeDirectory(Buffer.from(staging), plainMode);
+  else copy(image, origin, Buffer.from(staging), '', { leftOut, links: new Map() });
+  renameSync(staging, directory);
   sync(parent);
   return leftOut;
 }
 
 interface Copying {
   readonly leftOut: string[];
-  /** Paths of copied objects that have further names, which become hard links. */
+  /** First copy of each hard-linked object. */
   readonly links: Map<ObjectId, Buffer>;
 }
 
@@ -113,8 +107,8 @@ export function writeContent(target: number, content: Content | undefined): void
 function copyBytes(from: Buffer, target: number): void {
   const source = openSync(from, 'r');
   try {
-    const piece = Buffer.allocUnsafe(pieceBytes);
-    for (let got = readSync(source, piece); got > 0; got = readSync(source, piece)) writeAll(target, piece.subarray(0, got));
+    const chunk = Buffer.allocUnsafe(chunkBytes);
+    for (let got = readSync(source, chunk); got > 0; got = readSync(source, chunk)) writeAll(target, chunk.subarray(0, got));
   } finally {
     closeSync(source);
   }
@@ -126,7 +120,7 @@ function makeDirectory(path: Buffer, mode: number): void {
   sync(path);
 }
 
-/** Writes a file or the names of a directory to the disk: fsync(2). */
+/** Calls fsync(2) on a file or directory. */
 function sync(path: Buffer | string): void {
   const opened = openSync(path, 'r');
   try {

@@ -1,11 +1,11 @@
-// Opens the trees of shared paths, `shared/<path>` in the farm directory, when a node first asks for them.
+// Opens shared path trees (`shared/<path>`) on first access.
 
 import { existsSync } from 'node:fs';
 import type { Ipv4 } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, sentence } from '../../base/errors.ts';
+import { FarmError, errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import { inTurns } from '../../base/steps.ts';
+import { runCooperatively } from '../../base/steps.ts';
 import type { Base } from '../../tree/base.ts';
 import type { DiskTree } from '../../tree/disk/disk-tree.ts';
 import { openingDiskTree } from '../../tree/disk/open-disk-tree.ts';
@@ -17,7 +17,7 @@ import { sharedDirectory, sharedStateDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import type { SharedPath } from '../config/shared.ts';
 import { makeShared } from './shared-origin.ts';
-import { TreeWork } from './tree-work.ts';
+import { TreeTaskQueue } from './tree-work.ts';
 
 /** The settings of a farm that limit what nodes write to shared paths. */
 type Limiting = Pick<Farm, 'reserve' | 'users' | 'userQuota'>;
@@ -27,10 +27,10 @@ export class SharedTrees {
   private readonly clock: Clock;
   private readonly log: Log;
   private readonly current: () => Limiting;
-  /** The quotas of the farm that was last looked at: each write asks for them. */
+  /** Quotas are cached, since every write checks them. */
   private known: { readonly farm: Limiting; readonly quotas: ReadonlyMap<number, number> } | undefined;
   private readonly open = new Map<string, DiskTree>();
-  private readonly work = new TreeWork();
+  private readonly work = new TreeTaskQueue();
   /** Views of trees with tagged names, by client and path. */
   private readonly tagged = new Map<string, Tree>();
   /** Paths that could not be opened. The error was logged already. */
@@ -62,15 +62,15 @@ export class SharedTrees {
     try {
       const tree = await this.opened(path, image);
       this.open.set(path, tree);
-      await tree.stable(); // a journal that still ends in order after a power failure would give the next numbers again
+      await tree.stable(); // a journal still marked clean after a power failure would reuse object numbers
       this.failed.delete(path);
     } catch (error) {
       if (!this.failed.has(path)) {
         const hint = error instanceof FarmError ? error.hint : 'nodes get errors for this path until it can be opened; each request tries again';
-        this.log('error', 'shared.failed', { path, error: sentence(error), hint });
+        this.log('error', 'shared.failed', { path, error: errorMessage(error), hint });
       }
       this.failed.add(path);
-      throw new TreeError('IO', sentence(error), error);
+      throw new TreeError('IO', errorMessage(error), error);
     }
   }
 
@@ -79,7 +79,7 @@ export class SharedTrees {
     this.tagged.clear();
     for (const path of new Set([...this.open.keys(), ...this.work.busy])) {
       if (paths.has(path)) continue;
-      this.work.run(path, () => this.closeTree(path)).catch((error: unknown) => this.log('error', 'shared.close', { path, error: sentence(error) }));
+      this.work.run(path, () => this.closeTree(path)).catch((error: unknown) => this.log('error', 'shared.close', { path, error: errorMessage(error) }));
     }
   }
 
@@ -104,7 +104,7 @@ export class SharedTrees {
     }
     const { clock, log } = this;
     const limits = { reserve: () => this.current().reserve, quotas: () => this.quotas() };
-    return await inTurns(openingDiskTree({ directory, state: sharedStateDirectory(this.farm, path), clock, log, ...limits }));
+    return await runCooperatively(openingDiskTree({ directory, state: sharedStateDirectory(this.farm, path), clock, log, ...limits }));
   }
 
   private quotas(): ReadonlyMap<number, number> {

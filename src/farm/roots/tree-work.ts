@@ -1,8 +1,8 @@
-// Orders the long work on each tree: opening, new overlays, closing. Calls for a tree wait until its work is done.
+// Serializes slow operations per tree: open, overlay update, close. NFS calls wait for them.
 import { NotReady } from '../../nfs/not-ready.ts';
 
-export class TreeWork {
-  /** The end of the last work that was ordered, by the name of its tree. */
+export class TreeTaskQueue {
+  /** Completion of each tree's last queued task. */
   private readonly ends = new Map<string, Promise<void>>();
   private readonly failures = new Map<string, unknown>();
 
@@ -22,7 +22,7 @@ export class TreeWork {
     return done;
   }
 
-  /** Begins to open a tree for a call, and throws `NotReady`. If that fails, the calls that have waited get the error; a later one tries again. */
+  /** Starts opening a tree and throws `NotReady`. On failure, waiting calls get the error and later ones retry. */
   open(tree: string, work: () => Promise<void>): never {
     const failed = (error: unknown) => {
       this.failures.set(tree, error);
@@ -31,7 +31,7 @@ export class TreeWork {
     throw new NotReady(this.run(tree, () => work().catch(failed)));
   }
 
-  /** Throws `NotReady` if the tree has unfinished work, or the error by which it could not be opened. */
+  /** Throws `NotReady` while the tree is busy, or the error from opening it. */
   check(tree: string): void {
     if (this.failures.has(tree)) throw this.failures.get(tree);
     const end = this.ends.get(tree);

@@ -1,15 +1,15 @@
-// Answers the NFS server's question which tree a client gets for a mounted path: its own root, or a shared path.
+// Resolves NFS mount paths to a node's root or a shared tree.
 
 import { type FSWatcher, statfsSync, watch } from 'node:fs';
 import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Ipv4 } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
-import { sentence } from '../../base/errors.ts';
+import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { makeOwnedDirectory } from '../../base/owner.ts';
-import { inTurns } from '../../base/steps.ts';
-import { hears } from '../../nfs/access.ts';
+import { runCooperatively } from '../../base/steps.ts';
+import { acceptsSourcePort } from '../../nfs/access.ts';
 import type { ExportView, NfsExports, ServedTree } from '../../nfs/exports.ts';
 import type { Base } from '../../tree/base.ts';
 import { FileCache } from '../../tree/file-cache.ts';
@@ -25,13 +25,12 @@ import { type Node, tagClient } from '../config/farm.ts';
 import { findShared, firstSharedOwner, mountable, type SharedPath } from '../config/shared.ts';
 import type { Images, ImageVersion } from '../images/images.ts';
 import type { FollowedFarm, Published } from '../published/live.ts';
-import { holdJournals, isHeld } from './held-moment.ts';
+import { holdJournals, isHeld } from './backup-hold.ts';
 import { removingPrivate } from './private-directories.ts';
 import { SharedTrees } from './shared-trees.ts';
-import { TreeWork } from './tree-work.ts';
+import { TreeTaskQueue } from './tree-work.ts';
 
-/** Time between two looks whether a backup has ended, in milliseconds. */
-const holdCheckEvery = 1000;
+const holdPollIntervalMs = 1000;
 
 interface View {
   readonly node: Node;
@@ -48,14 +47,14 @@ export class NodeViews implements NfsExports {
   private readonly clock: Clock;
   private readonly log: Log;
   private readonly imageFiles = new OpenFiles();
-  /** Open files of all private trees together: with some for each tree, a few hundred nodes would use up the descriptors of this process. */
+  /** Shared by all private trees: per-tree caches would exhaust descriptors at a few hundred nodes. */
   private readonly privateFiles = new OpenFiles();
   private readonly fileCache = new FileCache();
   /** The disk that all private trees are on. */
   private readonly disk: DiskSpace;
   /** Open views by the node's name, which is also the name of its private tree. */
   private readonly open = new Map<string, View>();
-  private readonly work = new TreeWork();
+  private readonly work = new TreeTaskQueue();
   private readonly shared: SharedTrees;
 
   /** Missing image versions that were logged already, by node. */
@@ -77,22 +76,19 @@ export class NodeViews implements NfsExports {
     live.onPublish((published) => this.republish(published));
     const top = dirname(privateDirectory(live.directory, 'n'));
     makeOwnedDirectory(top, 0o700);
-    this.watcher = watch(top, { persistent: false }, (_event, name) => name !== null && this.order(name, () => this.checkPlace(name)));
-    this.watcher.on('error', (error) => log('error', 'private.unwatched', { directory: top, error: sentence(error), remedy: 'restart farm serve' }));
+    this.watcher = watch(top, { persistent: false }, (_event, name) => name !== null && this.enqueue(name, () => this.checkStillOnDisk(name)));
+    this.watcher.on('error', (error) => log('error', 'private.unwatched', { directory: top, error: errorMessage(error), remedy: 'restart farm serve' }));
   }
 
-  /**
-   * Returns the tree that a client gets for a path. `/` is the node's root as it last booted. `/debian-13/4f2a90cc1b7e` begins a boot from that version of an image, and
-   * carries over the files that were written over another version. `/home` is the tree of that shared path. A longer path names a directory inside.
-   */
+  /** Resolves a mount path. `/` is the root as last booted. `/debian-13/4f2a90cc1b7e` starts a boot of that version, carrying private files over. `/home` is a shared tree. Longer paths name subdirectories. */
   readonly mount = (client: Ipv4, path: string, port: number): ExportView | undefined => {
     const node = this.live.published.byAddress.get(client);
     if (node === undefined) return undefined;
     const [name = '', version = '', ...rest] = path.split('/').filter((part) => part !== '');
     const named = this.images.base(`${name}/${version}`) === undefined ? undefined : `${name}/${version}`;
     const common = named === undefined ? findShared(mountable(node.profile), path) : undefined;
-    // The path is checked before the view is opened, which would move a running node to another version.
-    if (!hears(common?.shared.access ?? node.profile.rootAccess, port)) return undefined;
+    // Check access first: opening the view could switch a running node's version.
+    if (!acceptsSourcePort(common?.shared.access ?? node.profile.rootAccess, port)) return undefined;
     if (common !== undefined) {
       const { owner, access } = common.shared;
       return { owner, tree: this.sharedTree(node, common.shared), access, within: common.within };
@@ -101,7 +97,7 @@ export class NodeViews implements NfsExports {
     const wanted = named ?? this.lastVersion(node) ?? this.images.current(node.profile.image);
     const view = wanted === undefined ? undefined : this.opened(node, wanted);
     if (view === undefined) return undefined;
-    // The node boots, so no program has files open any more that were removed before.
+    // The node is booting, so its unlinked files are no longer open.
     if (named !== undefined) view.store.leftOpen.removeFrom(view.tree);
     const within = named === undefined ? path : rest.join('/');
     return { owner: node.id, tree: view.tree, access: node.profile.rootAccess, within };
@@ -131,8 +127,8 @@ export class NodeViews implements NfsExports {
     return findShared(mountable(node.profile), path)?.shared.owner;
   }
 
-  /** Returns true if mounting `path` begins a boot of the client: `path` names a version of an image. */
-  begins(path: string): boolean {
+  /** Returns true if `path` names an image version. */
+  isBootMount(path: string): boolean {
     return this.images.base(path.replace(/^\/|\/$/g, '')) !== undefined;
   }
 
@@ -183,14 +179,14 @@ export class NodeViews implements NfsExports {
 
   private async openView(node: Node, version: ImageVersion, base: Base, client: TagClient): Promise<void> {
     const { directory } = this.live;
-    const store = await inTurns(PrivateStore.opening(privateDirectory(directory, node.name), base, client, this.privateFiles));
+    const store = await runCooperatively(PrivateStore.opening(privateDirectory(directory, node.name), base, client, this.privateFiles));
     await store.catchUp();
     if (isHeld(directory)) {
       store.hold();
-      this.letGoLater();
+      this.releaseAfterBackup();
     }
-    // Removes the contents that a crash has left. A full disk may need their room before any change succeeds.
-    if (store.unused.hasFree) store.stable().catch((error: unknown) => this.logFault(error));
+    // Free content left by a crash; a full disk may need the space before any write succeeds.
+    if (store.unused.hasFree) store.stable().catch((error: unknown) => this.logError(error));
     const quota = (): Quota => this.live.published.byName.get(node.name)?.profile.quota ?? node.profile.quota;
     const { imageFiles, fileCache, clock, disk } = this;
     const tree = new LayeredTree({ store, client, imageFiles, fileCache, clock, disk, quota });
@@ -199,11 +195,11 @@ export class NodeViews implements NfsExports {
 
   private republish(published: Published): void {
     this.images.replaceOverlay(published.overlay);
-    for (const name of new Set([...this.open.keys(), ...this.work.busy])) this.order(name, () => this.renew(name));
+    for (const name of new Set([...this.open.keys(), ...this.work.busy])) this.enqueue(name, () => this.renew(name));
     this.shared.keep(new Set(published.farm.profiles.flatMap((profile) => mountable(profile).map(({ path }) => path))));
   }
 
-  /** Shows new overlays to a running node. Closes its view if it has left the farm, or has another address or id. */
+  /** Applies new overlays to a running node. Closes its view if it was removed or its address or id changed. */
   private async renew(name: string): Promise<void> {
     const view = this.open.get(name);
     if (view === undefined) return;
@@ -211,10 +207,10 @@ export class NodeViews implements NfsExports {
     const node = byName.get(name);
     const base = node?.id === view.node.id && node.address === view.node.address ? this.images.base(view.version) : undefined;
     const isSame = node !== undefined && isDeepStrictEqual(tagClient(farm, node), view.client);
-    // A node with other groups or another full name gets other versions of tagged files. Its view is opened anew, and file handles stay valid.
+    // New groups or FQDN change tag resolution, so reopen the view. File handles stay valid.
     if (base === undefined || !isSame) return this.release(view);
     try {
-      await inTurns(view.store.replacingBase(base));
+      await runCooperatively(view.store.replacingBase(base));
       await view.store.catchUp();
     } catch (error) {
       await this.release(view);
@@ -222,35 +218,35 @@ export class NodeViews implements NfsExports {
     }
   }
 
-  /** Closes a view. The next request opens it anew. */
+  /** Closes a view; the next request reopens it. */
   private async release(view: View, how: 'close' | 'abandon' = 'close'): Promise<void> {
     this.open.delete(view.node.name);
-    await view.store[how]().catch((error: unknown) => this.log('error', 'private.close', { node: view.node.name, error: sentence(error) }));
+    await view.store[how]().catch((error: unknown) => this.log('error', 'private.close', { node: view.node.name, error: errorMessage(error) }));
   }
 
-  private order(name: string, work: () => Promise<void>): void {
-    this.work.run(name, work).catch((error: unknown) => this.logFault(error));
+  private enqueue(name: string, work: () => Promise<void>): void {
+    this.work.run(name, work).catch((error: unknown) => this.logError(error));
   }
 
-  private logFault(error: unknown): void {
-    this.log('error', 'nfs.fault', { error: sentence(error) });
+  private logError(error: unknown): void {
+    this.log('error', 'nfs.fault', { error: errorMessage(error) });
   }
 
-  /** Keeps the files of all private trees as they are until the backup ends that reads them, and holds the journals of `nodes`. */
+  /** Freezes all private trees until the backup finishes, and holds the journals of `nodes`. */
   hold(nodes: readonly string[]): void {
     holdJournals(this.live.directory, nodes);
     for (const { store } of this.open.values()) store.hold();
-    this.letGoLater();
+    this.releaseAfterBackup();
   }
 
-  /** Looks again and again whether the backup has ended, because it may have been killed. */
-  private letGoLater(): void {
+  /** Polls, because the backup may be killed. */
+  private releaseAfterBackup(): void {
     this.holding ??= setInterval(() => {
       if (isHeld(this.live.directory)) return;
       clearInterval(this.holding);
       this.holding = undefined;
-      for (const { store } of this.open.values()) store.unused.letGo();
-    }, holdCheckEvery).unref();
+      for (const { store } of this.open.values()) store.unused.release();
+    }, holdPollIntervalMs).unref();
   }
 
   /** Removes all files that a node has written. File handles that a running node still has for them are stale. */
@@ -258,16 +254,16 @@ export class NodeViews implements NfsExports {
     return this.work.run(name, async () => {
       const view = this.open.get(name);
       if (view !== undefined) await this.release(view, 'abandon');
-      await inTurns(removingPrivate(this.live.directory, name));
+      await runCooperatively(removingPrivate(this.live.directory, name));
       this.log('warn', 'private.wiped', { node: name, mounted: view !== undefined });
     });
   }
 
-  /** Gives up the view of a node whose private tree somebody has removed or replaced on disk: the tree in memory could never be written. */
-  private async checkPlace(name: string): Promise<void> {
+  /** Abandons a view whose private tree was removed or replaced on disk and can no longer be saved. */
+  private async checkStillOnDisk(name: string): Promise<void> {
     const view = this.open.get(name);
     if (view === undefined || view.store.isInPlace()) return;
-    const remedy = `restart ${name}: its root begins anew; next time use: farm private wipe ${name}`;
+    const remedy = `restart ${name}: its root is reset; next time use: farm private wipe ${name}`;
     this.log('error', 'private.removed', { node: name, remedy });
     await this.release(view, 'abandon');
   }

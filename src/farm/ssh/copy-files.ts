@@ -1,4 +1,4 @@
-// Reads the arguments of `farm cp`, and makes the call of scp(1) for each node.
+// Parses `farm cp` arguments and builds each node's scp(1) command.
 import { lstatSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
@@ -11,23 +11,23 @@ export type Copy =
 
 const forms = 'write farm cp FILE... NODES:PATH, or farm cp NODES:PATH... DIRECTORY; a file with a colon in its name as ./FILE';
 
-/** Splits NODES:PATH. As for scp, a slash before the first colon makes it a file of this machine. */
-function remote(word: string): { readonly nodes: string; readonly path: string } | undefined {
-  const [, nodes, path = ''] = /^([^/:]+):(.*)$/s.exec(word) ?? [];
+/** Splits NODES:PATH. As in scp, a slash before the first colon means a local file. */
+function remote(arg: string): { readonly nodes: string; readonly path: string } | undefined {
+  const [, nodes, path = ''] = /^([^/:]+):(.*)$/s.exec(arg) ?? [];
   return nodes === undefined ? undefined : { nodes, path };
 }
 
 /** Reads sources and target. Throws `usage`, and `copy.path` for paths of this machine that cannot be used. */
-export function readCopy(words: readonly string[], isRecursive: boolean): Copy {
-  const sources = words.slice(0, -1);
-  const last = words.at(-1) ?? '';
+export function readCopy(args: readonly string[], isRecursive: boolean): Copy {
+  const sources = args.slice(0, -1);
+  const last = args.at(-1) ?? '';
   const target = remote(last);
-  const remotes = sources.flatMap((word) => remote(word) ?? []);
+  const remotes = sources.flatMap((arg) => remote(arg) ?? []);
   const [first] = remotes;
   if (sources.length === 0) throw new FarmError('usage', 'name what is copied, and where to', forms);
   if (target !== undefined && first === undefined) {
-    refuseUnfit(sources, isRecursive);
-    // scp takes an absolute path neither for an option nor for a host. A last `/.` stays: it means the directory's contents.
+    validateSources(sources, isRecursive);
+    // scp cannot mistake an absolute path for an option or host. Keep a trailing `/.`, which means the contents.
     return { kind: 'to', ...target, files: sources.map((file) => (file.startsWith('/') ? file : `${process.cwd()}/${file}`)) };
   }
   if (target !== undefined || first === undefined || remotes.length < sources.length)
@@ -39,26 +39,26 @@ export function readCopy(words: readonly string[], isRecursive: boolean): Copy {
   return { kind: 'from', nodes: first.nodes, paths: remotes.map(({ path }) => path), directory: resolve(last) };
 }
 
-function refuseUnfit(files: readonly string[], isRecursive: boolean): void {
-  const faults = files.flatMap((file) => {
+function validateSources(files: readonly string[], isRecursive: boolean): void {
+  const errors = files.flatMap((file) => {
     const stat = statSync(file, { throwIfNoEntry: false });
     if (stat === undefined)
       return [lstatSync(file, { throwIfNoEntry: false }) === undefined ? `there is no ${file}` : `${file} is a symlink that leads nowhere`];
     return stat.isDirectory() && !isRecursive ? [`${file} is a directory, which needs -r`] : [];
   });
-  if (faults.length > 0) throw new FarmError('copy.path', faults.join('\n'), 'nothing was copied');
+  if (errors.length > 0) throw new FarmError('copy.path', errors.join('\n'), 'nothing was copied');
 }
 
-/** Returns the directory that takes the files of a node. */
+/** Returns the local destination for a node's files. */
 export function nodeDirectory({ directory }: { readonly directory: string }, { name }: Pick<Node, 'name'>): string {
   return join(directory, name);
 }
 
-/** Modes and times are kept on the way to nodes only: a node must not leave set-uid programs of root on the server. */
+/** Preserves modes and times only when copying to nodes, so a node cannot plant set-uid programs on the server. */
 export function copyCall(copy: Copy, login: Login, isRecursive: boolean): NodeCall {
   return (node) => {
-    const there = (path: string): string => `${node.address}:${path}`;
-    const paths = copy.kind === 'to' ? [...copy.files, there(copy.path)] : [...copy.paths.map(there), nodeDirectory(copy, node)];
+    const remotePath = (path: string): string => `${node.address}:${path}`;
+    const paths = copy.kind === 'to' ? [...copy.files, remotePath(copy.path)] : [...copy.paths.map(remotePath), nodeDirectory(copy, node)];
     const flags = [...(copy.kind === 'to' ? ['-p'] : []), ...(isRecursive ? ['-r'] : [])];
     return { program: 'scp', args: [...flags, ...connectionOptions(node, login), '-o', `User=${login.user}`, '--', ...paths] };
   };

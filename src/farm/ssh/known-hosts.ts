@@ -1,4 +1,4 @@
-// Tells ssh(1) and scp(1) the host keys of nodes, which are derived from the farm's secret: sshd(8), "SSH_KNOWN_HOSTS FILE FORMAT".
+// Provides the nodes' derived host keys to ssh(1) and scp(1): sshd(8), "SSH_KNOWN_HOSTS FILE FORMAT".
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,14 +9,14 @@ import { readKey } from '../edit/key-file.ts';
 import { hostKeys } from '../published/host-keys.ts';
 
 export type KnownHosts =
-  /** A person's state/known_hosts, with keys by the nodes' names. No other keys count. */
+  /** A hand-written state/known_hosts, keyed by node name and used exclusively. */
   | { readonly kind: 'written'; readonly path: string }
-  /** A file with the keys that farm gives to nodes, by their addresses. The user's own known_hosts counts, too: an overlay may have other keys. */
+  /** Generated keys, by address. The user's known_hosts also applies, since an overlay may install other keys. */
   | { readonly kind: 'derived'; readonly path: string }
-  /** The user may not read the farm's secret, so only the keys count that the user's ssh knows. */
+  /** The farm secret is unreadable; only the user's known hosts apply. */
   | { readonly kind: 'unknown'; readonly why: string };
 
-/** Runs `act` while the file with the keys of these nodes exists. */
+/** Runs `act` with a known_hosts file for these nodes. */
 export async function withKnownHosts<Result>(directory: string, nodes: readonly Node[], act: (known: KnownHosts) => Promise<Result>): Promise<Result> {
   const written = join(stateDirectory(directory), 'known_hosts');
   if (existsSync(written)) return await act({ kind: 'written', path: written });

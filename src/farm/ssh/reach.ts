@@ -1,4 +1,4 @@
-// Finds the way to a farm's nodes: the key to log in with, and the network of the farm's lab while one runs.
+// Selects the login key for nodes, and enters the lab's network if one is running.
 import { accessSync, constants } from 'node:fs';
 import { systemCode } from '../../base/errors.ts';
 import { readProcess } from '../../lab/lab-process.ts';
@@ -8,8 +8,8 @@ import { loginKeyFile } from '../edit/login-key.ts';
 import type { KnownHosts } from './known-hosts.ts';
 import type { Login, NodeCall } from './ssh.ts';
 
-/** Returns the call that `make` makes, with the farm's key for root, and inside the lab if there is one. */
-export function reachingCall(directory: string, user: string, knownHosts: KnownHosts, make: (login: Login) => NodeCall): NodeCall {
+/** Wraps the command from `make` with the farm's root key and any lab namespace. */
+export function withNodeAccess(directory: string, user: string, knownHosts: KnownHosts, make: (login: Login) => NodeCall): NodeCall {
   const key = loginKeyFile(directory);
   const call = make({ user, knownHosts, identity: user === 'root' && isReadable(key) ? key : undefined });
   const lab = readProcess(labDirectory(directory));
@@ -21,7 +21,7 @@ export function reachingCall(directory: string, user: string, knownHosts: KnownH
   };
 }
 
-/** A farm may have no key of its own, and other users than its owner log in with theirs. */
+/** The key may be missing, or unreadable to users who log in with their own. */
 function isReadable(path: string): boolean {
   try {
     accessSync(path, constants.R_OK);

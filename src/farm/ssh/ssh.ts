@@ -13,28 +13,28 @@ export interface Login {
   readonly identity?: string | undefined;
 }
 
-/** Returns the program that does the work for a node. */
+/** Returns the command to run for a node. */
 export type NodeCall = (node: Pick<Node, 'name' | 'address'>) => { readonly program: 'ssh' | 'scp' | 'nsenter'; readonly args: readonly string[] };
 
-/** Exit status of ssh(1) if it could not reach the node. The command itself may end with it, too. */
+/** ssh(1)'s exit status on connection failure. The remote command may return it too. */
 export const unreachable = 255;
 
-/** Options that give up a node that hangs. The first connection starts its sshd, which takes a busy or emulated node many seconds. */
-const patience = ['-o', 'ConnectTimeout=60', '-o', 'ServerAliveInterval=10', '-o', 'ServerAliveCountMax=3'];
+/** The first connection starts sshd, which takes many seconds on a busy or emulated node. */
+const timeoutOptions = ['-o', 'ConnectTimeout=60', '-o', 'ServerAliveInterval=10', '-o', 'ServerAliveCountMax=3'];
 
 const usualKeys = ['~/.ssh/id_ed25519', '~/.ssh/id_ecdsa', '~/.ssh/id_rsa'];
 
-/** Returns the options of ssh and scp, which ask no questions: a machine that has the node's address, but not its host key, is refused. */
+/** Returns non-interactive ssh and scp options. A wrong host key is rejected. */
 export function connectionOptions({ name }: Pick<Node, 'name'>, { knownHosts, identity }: Login): readonly string[] {
-  // With one key named, ssh no longer tries the user's usual ones by itself. `%` begins a token in ssh_config(5).
+  // Naming a key disables ssh's defaults. `%` starts a token in ssh_config(5).
   const keys = identity === undefined ? [] : [identity.replaceAll('%', '%%'), ...usualKeys];
   const identities = keys.flatMap((path) => ['-o', `IdentityFile="${path}"`]);
-  return ['-o', 'BatchMode=yes', '-o', 'LogLevel=ERROR', ...patience, ...hostKeyOptions(name, knownHosts), ...identities];
+  return ['-o', 'BatchMode=yes', '-o', 'LogLevel=ERROR', ...timeoutOptions, ...hostKeyOptions(name, knownHosts), ...identities];
 }
 
 /** The command has neither input nor a terminal. */
-export function sshCall(words: readonly string[], login: Login): NodeCall {
-  return (node) => ({ program: 'ssh', args: ['-T', '-n', ...connectionOptions(node, login), '-l', login.user, '--', node.address, ...words] });
+export function sshCall(command: readonly string[], login: Login): NodeCall {
+  return (node) => ({ program: 'ssh', args: ['-T', '-n', ...connectionOptions(node, login), '-l', login.user, '--', node.address, ...command] });
 }
 
 export type Stream = 'stdout' | 'stderr';
@@ -45,24 +45,24 @@ export interface SshLine {
   readonly text: string;
 }
 
-export interface SshEnd {
+export interface SshResult {
   readonly node: string;
   /** Exit status of the command; 255 if ssh could not reach the node, 128 plus the signal's number if a signal ended ssh. */
   readonly status: number;
 }
 
-/** Length of the pieces into which longer lines are cut: a node that writes no line breaks must not fill the memory. */
-const lineMax = 64 * 1024;
+/** Longer lines are split, to bound memory. */
+const maxLineLength = 64 * 1024;
 
-/** Runs the command on all nodes. `onLine` gets each line as it comes; `signal` ends all ssh. Throws `program.missing`. */
+/** Runs the command on all nodes, streaming to `onLine`. `signal` kills all ssh processes. Throws `program.missing`. */
 export function runOnNodes(
   nodes: readonly Node[],
   call: NodeCall,
-  atOnce: number,
+  concurrency: number,
   onLine: (node: string, line: SshLine) => void,
   signal: AbortSignal,
-): Promise<readonly SshEnd[]> {
-  return inParallel(nodes, atOnce, async (node) => ({
+): Promise<readonly SshResult[]> {
+  return inParallel(nodes, concurrency, async (node) => ({
     node: node.name,
     status: await runOn(call(node), (line) => onLine(node.name, line), signal),
   }));
@@ -87,16 +87,16 @@ function runOn({ program, args }: ReturnType<NodeCall>, onLine: (line: SshLine) 
   });
 }
 
-/** Passes on whole lines. The returned function passes on the rest at the end. */
+/** Emits complete lines and returns a flush function. */
 function lineCutter(onText: (text: string) => void, stream: NodeJS.ReadableStream): () => void {
   let rest = '';
   stream.setEncoding('utf8').on('data', (chunk: string) => {
     const lines = (rest + chunk).split('\n');
     rest = lines.pop() ?? '';
     for (const line of lines) onText(line);
-    while (rest.length > lineMax) {
-      onText(rest.slice(0, lineMax));
-      rest = rest.slice(lineMax);
+    while (rest.length > maxLineLength) {
+      onText(rest.slice(0, maxLineLength));
+      rest = rest.slice(maxLineLength);
     }
   });
   return () => {
@@ -105,7 +105,7 @@ function lineCutter(onText: (text: string) => void, stream: NodeJS.ReadableStrea
 }
 
 /** The whole output of a node, which is compared with that of others. */
-export interface NodeOutput extends SshEnd {
+export interface NodeOutput extends SshResult {
   readonly lines: readonly SshLine[];
 }
 
@@ -117,11 +117,11 @@ export interface FoldedOutput {
   readonly lines: readonly SshLine[];
 }
 
-/** Joins nodes that have the same output and exit status, in the order of the first of them. */
+/** Groups nodes with identical output and status, in order of first appearance. */
 export function foldOutputs(outputs: readonly NodeOutput[]): readonly FoldedOutput[] {
   const groups = new Map<string, NodeOutput[]>();
   for (const output of outputs) {
-    // Standard output and errors are compared separately: their order is a matter of chance.
+    // Compare stdout and stderr separately: their interleaving is arbitrary.
     const of = (wanted: Stream): readonly string[] => output.lines.flatMap(({ stream, text }) => (stream === wanted ? [text] : []));
     const key = JSON.stringify([output.status, of('stdout'), of('stderr')]);
     groups.set(key, [...(groups.get(key) ?? []), output]);

@@ -1,21 +1,21 @@
 // Writes the systemd.timer(5) that backs a farm up each day, and its service.
 import type { Farm } from '../config/farm.ts';
 import type { UnitFile } from './socket-units.ts';
-import { specifiers, word } from './unit.ts';
+import { escapeSpecifiers, quoteExecArgument } from './unit.ts';
 
-/** Returns the units for the program with this path and these first arguments. The service is root's: homes can be read by their owners alone. */
+/** Returns the units that run `program`. The service runs as root to read home directories. */
 export function backupUnits({ directory, name }: Pick<Farm, 'directory' | 'name'>, program: readonly string[]): readonly UnitFile[] {
   const service = [
     '[Unit]',
-    `Description=farm ${specifiers(name)}: backup`,
-    `AssertPathExists=${specifiers(directory)}/farm.yaml`,
+    `Description=farm ${escapeSpecifiers(name)}: backup`,
+    `AssertPathExists=${escapeSpecifiers(directory)}/farm.yaml`,
     'Wants=network-online.target',
     'After=network-online.target',
     '',
     '[Service]',
     'Type=oneshot',
-    `ExecStart=${[...program, '-C', directory, 'backup'].map(word).join(' ')}`,
-    // Nodes go first.
+    `ExecStart=${[...program, '-C', directory, 'backup'].map(quoteExecArgument).join(' ')}`,
+    // Serving nodes has priority.
     'Nice=10',
     'IOSchedulingClass=idle',
     'NoNewPrivileges=yes',
@@ -26,7 +26,7 @@ export function backupUnits({ directory, name }: Pick<Farm, 'directory' | 'name'
   ];
   const timer = [
     '[Unit]',
-    `Description=farm ${specifiers(name)}: a backup each day`,
+    `Description=farm ${escapeSpecifiers(name)}: a backup each day`,
     '',
     '[Timer]',
     'OnCalendar=daily',

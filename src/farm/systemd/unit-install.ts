@@ -1,13 +1,13 @@
-// Writes units where systemd finds them, enables and starts them, or says why not: systemctl(1).
+// Installs, enables and starts units with systemctl(1).
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
+import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
 import { makeDirectory } from '../../base/make-directory.ts';
-import { isServed } from '../edit/ask-server.ts';
+import { isServed } from '../edit/control-client.ts';
 import { replaceFile } from '../edit/edit-config.ts';
 import type { UnitFile } from './socket-units.ts';
-import { specifiers } from './unit.ts';
+import { escapeSpecifiers } from './unit.ts';
 
 export const unitsDirectory = '/etc/systemd/system';
 
@@ -18,11 +18,11 @@ const optional: readonly string[] = ['farm-portmap.socket', 'farm-ntp.socket'];
 export interface Installed {
   readonly paths: readonly string[];
   readonly started: readonly string[];
-  /** Sockets that did not start, and that the farm does not need, with the words of systemctl. */
+  /** Optional sockets that failed to start, with systemctl's message. */
   readonly without: readonly { readonly name: string; readonly why: string }[];
 }
 
-/** Installs the units of the farm in `farm` into `directory`. Throws `unit.*`; nothing is changed unless it is `unit.failed`. */
+/** Installs the farm's units into `directory`. Throws `unit.*`; only `unit.failed` leaves changes behind. */
 export async function installUnits(farm: string, units: readonly UnitFile[], directory: string): Promise<Installed> {
   const names = units.map(({ name }) => name);
   requireSystemd();
@@ -33,30 +33,30 @@ export async function installUnits(farm: string, units: readonly UnitFile[], dir
   const timers = names.filter((name) => name.endsWith('.timer'));
   const sockets = names.filter((name) => name.endsWith('.socket'));
   const wanted = timers.length > 0 ? timers : [...sockets, ...names.filter((name) => name.endsWith('.service'))];
-  order(['daemon-reload'], 'the units are written; systemctl daemon-reload as root tries again');
-  order(['enable', ...wanted], `the units are written, but systemd has to find them: they belong into ${unitsDirectory}`);
-  if (sockets.length > 0) order(['stop', ...wanted], 'the units are written and enabled; stop them by hand, and say this again');
+  runSystemctl(['daemon-reload'], 'the units are written; systemctl daemon-reload as root tries again');
+  runSystemctl(['enable', ...wanted], `the units are written, but systemd has to find them: they belong into ${unitsDirectory}`);
+  if (sockets.length > 0) runSystemctl(['stop', ...wanted], 'the units are written and enabled; stop them by hand, and run this again');
   const without: Installed['without'][number][] = [];
   for (const name of wanted) {
     if (optional.includes(name)) {
-      const { ok, said } = systemctl(['restart', name]);
-      if (!ok) without.push({ name, why: said });
-    } else order(['restart', name], `it is written and enabled; journalctl -u ${name} and farm doctor say what it lacks, then: systemctl restart ${name}`);
+      const { ok, said: output } = systemctl(['restart', name]);
+      if (!ok) without.push({ name, why: output });
+    } else runSystemctl(['restart', name], `it is written and enabled; journalctl -u ${name} and farm doctor say what it lacks, then: systemctl restart ${name}`);
   }
   return { paths, started: wanted.filter((name) => !without.some((each) => each.name === name)), without };
 }
 
 function requireSystemd(): void {
-  const { said } = systemctl(['is-system-running']);
-  if (/^(?:initializing|starting|running|degraded|maintenance)$/m.test(said)) return;
-  throw noSystemd(`systemd does not run this machine (systemctl says: ${said})`);
+  const { said: output } = systemctl(['is-system-running']);
+  if (/^(?:initializing|starting|running|degraded|maintenance)$/m.test(output)) return;
+  throw noSystemd(`systemd does not run this machine (systemctl says: ${output})`);
 }
 
 function noSystemd(why: string): FarmError {
-  return new FarmError('unit.no-systemd', why, 'let whatever starts services here run farm serve; farm unit shows with which words and rights');
+  return new FarmError('unit.no-systemd', why, 'have your service manager run farm serve; farm unit shows the arguments and permissions');
 }
 
-/** Refuses to replace a unit that a person wrote or masked, or that belongs to another farm. */
+/** Refuses to replace a hand-written or masked unit, or another farm's. */
 function refuseForeign(path: string, farm: string): void {
   let text: string;
   try {
@@ -70,7 +70,7 @@ function refuseForeign(path: string, farm: string): void {
     throw new FarmError('unit.foreign', `${path} was not made by farm unit`, 'move it away; settings of your own stay if they are made with systemctl edit');
   }
   const [, other] = /^AssertPathExists=(.*)\/farm\.yaml$/m.exec(text) ?? [];
-  if (other === undefined || other === specifiers(farm)) return;
+  if (other === undefined || other === escapeSpecifiers(farm)) return;
   throw new FarmError(
     'unit.foreign',
     `${path} belongs to the farm in ${other.replaceAll('%%', '%')}`,
@@ -79,16 +79,16 @@ function refuseForeign(path: string, farm: string): void {
 }
 
 async function refuseOtherServer(farm: string): Promise<void> {
-  const { said } = systemctl(['is-active', service]);
+  const { said: output } = systemctl(['is-active', service]);
   const served = await isServed(farm);
-  if (served && !/^(?:active|activating|reloading)$/.test(said)) {
+  if (served && !/^(?:active|activating|reloading)$/.test(output)) {
     throw new FarmError(
       'serve.running',
       'this farm is served already, by a farm serve that is no service',
-      'end that with Ctrl-C and say this again: nodes wait meanwhile',
+      'stop it with Ctrl-C and run this again: nodes wait meanwhile',
     );
   }
-  if (!served && said === 'active')
+  if (!served && output === 'active')
     throw new FarmError('unit.foreign', `${service} runs, and serves another farm`, `to give that one up: systemctl stop ${service}`);
 }
 
@@ -98,20 +98,20 @@ function write(units: readonly UnitFile[], directory: string): readonly string[]
     for (const { name, text } of units) replaceFile(join(directory, name), text, 0o644);
   } catch (error) {
     if (!['EACCES', 'EPERM'].includes(systemCode(error) ?? '')) throw error;
-    throw new FarmError('unit.denied', `this user may not write into ${directory}`, 'say it again as root, or with sudo', error);
+    throw new FarmError('unit.denied', `this user may not write into ${directory}`, 'run it again as root, or with sudo', error);
   }
   return units.map(({ name }) => join(directory, name));
 }
 
-function order(words: readonly string[], hint: string): void {
-  const { ok, said } = systemctl(words);
-  if (!ok) throw new FarmError('unit.failed', `systemctl ${words.join(' ')} failed: ${said}`, hint);
+function runSystemctl(args: readonly string[], hint: string): void {
+  const { ok, said: output } = systemctl(args);
+  if (!ok) throw new FarmError('unit.failed', `systemctl ${args.join(' ')} failed: ${output}`, hint);
 }
 
-function systemctl(words: readonly string[]): { readonly ok: boolean; readonly said: string } {
-  const { status, stdout, stderr, error } = spawnSync('systemctl', words, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
+function systemctl(args: readonly string[]): { readonly ok: boolean; readonly said: string } {
+  const { status, stdout, stderr, error } = spawnSync('systemctl', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
   if (systemCode(error) === 'ENOENT') throw noSystemd('this machine has no systemctl');
-  if (error !== undefined) throw new FarmError('unit.failed', `systemctl cannot be started: ${sentence(error)}`, 'say it again as root, or with sudo', error);
-  // The answer to a question is on standard output, and warnings may stand beside it.
+  if (error !== undefined) throw new FarmError('unit.failed', `systemctl cannot be started: ${errorMessage(error)}`, 'run it again as root, or with sudo', error);
+  // Prefer stdout: stderr may hold only warnings.
   return { ok: status === 0, said: stdout.trim() === '' ? stderr.trim() : stdout.trim() };
 }

@@ -1,7 +1,7 @@
-// Writes the systemd service of `farm serve`, with no more rights than needed: systemd.service(5), systemd.exec(5).
+// Generates a least-privilege systemd service for `farm serve`: systemd.service(5), systemd.exec(5).
 import type { Farm } from '../config/farm.ts';
 
-export interface UnitTerms {
+export interface UnitOptions {
   /** The program and its first arguments, with absolute paths. */
   readonly program: readonly string[];
   /** The user that runs the server; undefined for root. */
@@ -10,59 +10,59 @@ export interface UnitTerms {
   readonly sockets?: readonly string[];
   /** True if this machine has the group `shadow`. A unit that names a missing group does not start. */
   readonly hasShadowGroup?: boolean;
-  /** Address of the documentation, which `systemctl status` shows. */
+  /** URL shown by `systemctl status`. */
   readonly doc?: string;
 }
 
-/** Rights that the server needs even if systemd opens its sockets: it opens raw frames and ARP itself, for each card that comes and goes. */
-const unboundNetwork = ['CAP_NET_RAW'];
+/** Needed even with socket activation: the server opens raw and ARP sockets as NICs appear. */
+const rawSocketCapabilities = ['CAP_NET_RAW'];
 
-/** Rights for ports below 1024; for raw frames, ARP and SO_BINDTODEVICE; and for receive buffers above net.core.rmem_max. */
-const network = ['CAP_NET_BIND_SERVICE', 'CAP_NET_RAW', 'CAP_NET_ADMIN'];
+/** For ports below 1024; raw frames, ARP and SO_BINDTODEVICE; and buffers above net.core.rmem_max. */
+const networkCapabilities = ['CAP_NET_BIND_SERVICE', 'CAP_NET_RAW', 'CAP_NET_ADMIN'];
 
-/** Rights for files of any owner and mode, set-id bits and device files: the files of shared paths are on the server's disk with all of these. */
-const ownership = ['CAP_CHOWN', 'CAP_DAC_OVERRIDE', 'CAP_FOWNER', 'CAP_FSETID', 'CAP_MKNOD'];
+/** Shared paths store arbitrary owners, modes, set-id bits and device files. */
+const fileCapabilities = ['CAP_CHOWN', 'CAP_DAC_OVERRIDE', 'CAP_FOWNER', 'CAP_FSETID', 'CAP_MKNOD'];
 
 /** The parts of a farm that its unit depends on; of the profiles only whether they share paths. */
 type UnitFarm = Pick<Farm, 'directory' | 'name' | 'usersFromServer'> &
   Partial<Pick<Farm, 'batch'>> & { readonly profiles: readonly { readonly shared: readonly unknown[] }[] };
 
-export function unitText(farm: UnitFarm, { program, user, sockets = [], hasShadowGroup = false, doc }: UnitTerms): string {
+export function unitText(farm: UnitFarm, { program, user, sockets = [], hasShadowGroup = false, doc }: UnitOptions): string {
   const { directory, name } = farm;
   const isSharing = farm.profiles.some(({ shared }) => shared.length > 0);
-  const open = sockets.length === 0 ? network : unboundNetwork;
-  const capabilities = user === undefined || isSharing ? [...open, ...ownership] : open;
+  const open = sockets.length === 0 ? networkCapabilities : rawSocketCapabilities;
+  const capabilities = user === undefined || isSharing ? [...open, ...fileCapabilities] : open;
   const inTemporary = [directory, ...program].some((path) => /^\/(?:var\/)?tmp\//.test(path));
   // /etc/shadow also says which accounts are closed. The capabilities for shared paths suffice to read it.
   const readsShadow = farm.usersFromServer !== undefined && (farm.usersFromServer.passwords || (hasShadowGroup && !isSharing));
   const lines = [
     '# Made by: farm unit',
     '[Unit]',
-    `Description=farm ${specifiers(name)}: DHCP, TFTP, HTTP and NFS for diskless nodes`,
+    `Description=farm ${escapeSpecifiers(name)}: DHCP, TFTP, HTTP and NFS for diskless nodes`,
     ...(doc === undefined ? [] : [`Documentation=${doc}`]),
-    `AssertPathExists=${specifiers(directory)}/farm.yaml`,
+    `AssertPathExists=${escapeSpecifiers(directory)}/farm.yaml`,
     'Wants=network-online.target',
     'After=network-online.target',
     '',
     '[Service]',
-    // farm serve reports that it answers by systemd-notify, which is another process.
+    // Readiness is reported by systemd-notify, a separate process.
     'Type=notify',
     'NotifyAccess=all',
-    `ExecStart=${[...program, '-C', directory, 'serve', ...(farm.batch === undefined ? [] : ['--no-batch'])].map(word).join(' ')}`,
+    `ExecStart=${[...program, '-C', directory, 'serve', ...(farm.batch === undefined ? [] : ['--no-batch'])].map(quoteExecArgument).join(' ')}`,
     ...(sockets.length === 0 ? [] : [`Sockets=${sockets.join(' ')}`]),
     'Restart=always',
     'RestartSec=2',
     'LimitNOFILE=65536',
-    ...(user === undefined ? [] : [`User=${specifiers(user)}`, `AmbientCapabilities=${capabilities.join(' ')}`]),
+    ...(user === undefined ? [] : [`User=${escapeSpecifiers(user)}`, `AmbientCapabilities=${capabilities.join(' ')}`]),
     // Members of the group shadow may read the password hashes: Debian's base-passwd.
     ...(user !== undefined && readsShadow ? ['SupplementaryGroups=shadow'] : []),
     `CapabilityBoundingSet=${capabilities.join(' ')}`,
     'NoNewPrivileges=yes',
     'ProtectSystem=strict',
-    `ReadWritePaths=${quoted(specifiers(directory))}`,
+    `ReadWritePaths=${quoted(escapeSpecifiers(directory))}`,
     'ProtectHome=read-only',
     ...(inTemporary ? [] : ['PrivateTmp=yes']),
-    // These settings forbid to make device files, which nodes may do in shared paths: they are for farms without shared paths.
+    // These forbid device files, which nodes may create in shared paths.
     ...(isSharing ? [] : ['PrivateDevices=yes', 'ProtectClock=yes']),
     'ProtectKernelTunables=yes',
     'ProtectKernelModules=yes',
@@ -82,13 +82,13 @@ export function unitText(farm: UnitFarm, { program, user, sockets = [], hasShado
 }
 
 /** Writes `%` as `%%`, because `%` begins a specifier everywhere in a unit: systemd.unit(5). */
-export function specifiers(text: string): string {
+export function escapeSpecifiers(text: string): string {
   return text.replaceAll('%', '%%');
 }
 
 /** Quotes one word of a command line, where `$` begins a variable, too: systemd.service(5), "Command lines". */
-export function word(text: string): string {
-  return quoted(specifiers(text).replaceAll('$', '$$$$'));
+export function quoteExecArgument(text: string): string {
+  return quoted(escapeSpecifiers(text).replaceAll('$', '$$$$'));
 }
 
 function quoted(text: string): string {

@@ -1,7 +1,7 @@
 // Writes new users into farm.yaml: all of them, or none.
 import { parseFarm } from '../config/config.ts';
 import { type EditedConfig, editConfig } from '../edit/edit-config.ts';
-import { entryPlaces } from '../edit/map-text.ts';
+import { entrySpans } from '../edit/map-text.ts';
 import { insertUsers, setStatuses } from '../edit/users-text.ts';
 import { hashPassword } from './passwords.ts';
 import type { Person, Secret } from './person.ts';
@@ -10,10 +10,7 @@ import { takenAccounts } from './taken-accounts.ts';
 
 export interface AddedUsers extends EditedConfig, UsersPlan {}
 
-/**
- * Adds people to the farm. `secretOf` is asked for the password of each new user who comes without one: after everything else has been found right, and before
- * farm.yaml is locked, because a person may have to type. Throws `users.invalid`, and as `editConfig`.
- */
+/** Calls `secretOf` for each new user without a password, after validation but before locking farm.yaml, since it may prompt. Throws `users.invalid` and the errors of `editConfig`. */
 export async function addUsers(
   directory: string,
   people: readonly Person[],
@@ -24,7 +21,7 @@ export async function addUsers(
   const edit = async (isTrial: boolean): Promise<AddedUsers> => {
     let plan: UsersPlan = { added: [], known: [], closed: new Map(), notes: [] };
     const change = (text: string): string => {
-      plan = planUsers(people, takenAccounts(parseFarm(text, directory)), new Set(entryPlaces(text, 'users')?.keys()));
+      plan = planUsers(people, takenAccounts(parseFarm(text, directory)), new Set(entrySpans(text, 'users')?.keys()));
       const entries = plan.added.map(({ person, entry }) => ({ ...entry, password: hashes.get(person) }));
       return insertUsers(setStatuses(text, plan.closed), entries);
     };

@@ -1,16 +1,16 @@
-// Reads people from a table as spreadsheets and school programs write it (RFC 4180), with its columns in any order.
+// Reads users from CSV (RFC 4180) exported by spreadsheets and school software, in any column order.
 import { FarmError } from '../../base/errors.ts';
-import { type Heading, wordOf } from '../import/columns.ts';
-import { hasValues, linesOf, rowsFrom, saidSeparator, separators } from '../import/csv.ts';
+import { type Heading, normalizeHeading } from '../import/columns.ts';
+import { hasValues, linesOf, rowsFrom, declaredSeparator, separators } from '../import/csv.ts';
 import type { Row } from '../import/csv-rows.ts';
 import { fullNameOf, splitName } from './login-names.ts';
-import { filled, listedSecret, type People, type Person } from './person.ts';
+import { filled, listedSecret, type UserList, type Person } from './person.ts';
 import { isStatusHeading, rowStatus } from './status-columns.ts';
 
 const columns = ['login', 'given', 'family', 'name', 'uid', 'password', 'groups'] as const;
 type Column = (typeof columns)[number];
 
-/** Headings in small letters, without accents, blanks and signs. */
+/** Matched against normalized headings. */
 const headings: Readonly<Record<Column, RegExp>> = {
   login: /^(?:login(?:name)?|user(?:name)?|account|benutzer(?:name)?|anmeldename|identifiant|usuario)$/,
   given: /^(?:first(?:name)?|givenname|forename|vornamen?|rufname|prenom|nombre)$/,
@@ -21,11 +21,11 @@ const headings: Readonly<Record<Column, RegExp>> = {
   groups: /^groups$/,
 };
 
-/** Lines in which the heading is looked for: a title, an empty line and a date may stand above it. */
-const headingWithin = 10;
+/** A title, blank lines and a date may precede the header. */
+const maxHeadingLines = 10;
 
 /** Throws `import.invalid` for a table that cannot be read at all. */
-export function readClassList(text: string, source: string): People {
+export function readClassList(text: string, source: string): UserList {
   const lines = linesOf(text);
   const heading = findHeading(lines);
   if (heading === undefined) return readNames(lines, source);
@@ -42,17 +42,17 @@ export function readClassList(text: string, source: string): People {
 }
 
 function columnOf(heading: string): Column | undefined {
-  const word = wordOf(heading);
+  const word = normalizeHeading(heading);
   return columns.find((column) => headings[column].test(word));
 }
 
-/** Returns the line and the separator that give the most known columns. The tab is first, so that `Müller, Anna` is one cell in a table of one column. */
+/** Picks the line and separator yielding the most known columns. Tab is tried first, so that a lone `Müller, Anna` stays one cell. */
 function findHeading(lines: readonly string[]): Heading | undefined {
-  const said = saidSeparator(lines);
+  const declared = declaredSeparator(lines);
   const [best] = lines
-    .slice(0, headingWithin)
+    .slice(0, maxHeadingLines)
     .flatMap((line, index) =>
-      (said === undefined ? ['\t', ...separators] : [said]).map((separator) => {
+      (declared === undefined ? ['\t', ...separators] : [declared]).map((separator) => {
         const cells = line.replaceAll('"', '').split(separator).map(columnOf);
         return { index, separator, width: cells.length, known: cells.filter((column) => column !== undefined) };
       }),
@@ -62,8 +62,8 @@ function findHeading(lines: readonly string[]): Heading | undefined {
   return best;
 }
 
-/** Reads a list without a heading, which has one name a line: with more cells nobody can tell which is the family name. */
-function readNames(lines: readonly string[], source: string): People {
+/** Reads a headerless list of one name per line; more columns would make the family name ambiguous. */
+function readNames(lines: readonly string[], source: string): UserList {
   if (lines.some((line) => !line.startsWith('#') && /[,;\t|]/.test(line.replace(/^\s*"[^"]*"\s*$/, '')))) throw noHeading(source);
   const rows = rowsFrom(lines, { index: 0, separator: '\t' }, source).filter(hasValues);
   const notes = [`${source} has no heading: each line is read as a person's name`];

@@ -1,31 +1,30 @@
-// The checks of `farm doctor` about homes: whether they are shared, are there, belong to their users, or were left behind.
+// `farm doctor` checks for unshared, missing, wrongly owned and orphaned home directories.
 import { lstatSync } from 'node:fs';
-import { sentence, systemCode } from '../../base/errors.ts';
+import { errorMessage, systemCode } from '../../base/errors.ts';
 import { sharedDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import { findShared } from '../config/shared.ts';
 import type { Finding } from '../explain/finding.ts';
 import { imageAccounts } from '../published/file-owners.ts';
-import { homesPath, leftHomes, sharedHomes } from './homes.ts';
+import { homesPath, orphanedHomes, sharedHomes } from './homes.ts';
 
 const check = 'homes';
-/** Names that a sentence lists; the others are counted. */
-const shownMax = 12;
+const maxNamesShown = 12;
 
-/** `farm` has the users of this server, too, if nodes get them. */
+/** `farm` must include the accounts from `users_from_server`. */
 export function homeFindings(farm: Farm): readonly Finding[] {
   const unshared = unsharedFindings(farm);
   try {
-    return [...unshared, ...presenceFindings(farm), ...leftFindings(farm)];
+    return [...unshared, ...presenceFindings(farm), ...orphanFindings(farm)];
   } catch (error) {
     const code = systemCode(error);
     if (code === undefined) throw error;
     if (code === 'EACCES' && farm.users.length === 0) return [];
-    return [...unshared, { check, state: 'warn', says: `nobody could look: ${sentence(error)}`, ...(code === 'EACCES' && { remedy: 'sudo farm doctor' }) }];
+    return [...unshared, { check, state: 'warn', says: `could not check: ${errorMessage(error)}`, ...(code === 'EACCES' && { remedy: 'sudo farm doctor' }) }];
   }
 }
 
-/** Returns the profiles whose nodes have a /home each for themselves, although users live there. */
+/** Returns the profiles that do not share /home although users have homes there. */
 export function unsharedProfiles({ users, profiles, nodes }: Farm): readonly string[] {
   const homes = users.map(({ home }) => home).filter((home) => home.startsWith(`${homesPath}/`));
   const used = new Set(nodes.map(({ profile }) => profile.name));
@@ -65,9 +64,9 @@ function presenceFindings(farm: Farm): readonly Finding[] {
   return findings.length === 0 && homes.length > 0 ? [{ check, state: 'ok', says: `${homes.length} in shared paths` }] : findings;
 }
 
-function leftFindings(farm: Farm): readonly Finding[] {
+function orphanFindings(farm: Farm): readonly Finding[] {
   const ofImages = new Set(imageAccounts(farm).flatMap(({ user }) => [...user.keys()]));
-  const left = leftHomes(farm).filter(({ name }) => !ofImages.has(name));
+  const left = orphanedHomes(farm).filter(({ name }) => !ofImages.has(name));
   if (left.length === 0) return [];
   const says = `of no user in farm.yaml: ${listed(left.map(({ name }) => `shared${homesPath}/${name.replace(/[\p{Cc}\p{Cf}]/gu, '?')}`))}`;
   // A farm without users may have them from a directory service.
@@ -76,5 +75,5 @@ function leftFindings(farm: Farm): readonly Finding[] {
 }
 
 function listed(names: readonly string[]): string {
-  return `${names.slice(0, shownMax).join(', ')}${names.length > shownMax ? `, and ${names.length - shownMax} more` : ''}`;
+  return `${names.slice(0, maxNamesShown).join(', ')}${names.length > maxNamesShown ? `, and ${names.length - maxNamesShown} more` : ''}`;
 }

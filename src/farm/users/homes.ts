@@ -1,4 +1,4 @@
-// Finds the homes that lie in shared paths, and the directories in a shared /home that belong to no user any more.
+// Finds home directories in shared paths, including orphaned ones.
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { UserAccount } from '../config/accounts.ts';
@@ -8,13 +8,13 @@ import { findShared } from '../config/shared.ts';
 
 export const homesPath = '/home';
 
-/** A home that the server has to make, because nodes cannot. */
+/** A home that the server must create, because nodes cannot. */
 export interface SharedHome {
   readonly user: UserAccount;
-  /** The shared path that the home lies in, and the rest of the home's path below that. */
+  /** The containing shared path, and the home's path within it. */
   readonly shared: string;
   readonly within: string;
-  /** The profile whose image has the skeleton: the first with this path that has nodes, or else the first with this path. */
+  /** Supplies /etc/skel: the first profile sharing this path, preferring one with nodes. */
   readonly profile: Profile;
 }
 
@@ -31,21 +31,20 @@ export function sharedHomes({ users, profiles, nodes }: Pick<Farm, 'users' | 'pr
   });
 }
 
-/** A directory in the shared /home that is the home of no user. */
-export interface LeftHome {
+export interface OrphanedHome {
   readonly name: string;
   readonly uid: number;
 }
 
-/** Returns the directories in the shared /home that no user lives in, without those of root, such as lost+found. Throws the errors of the file system. */
-export function leftHomes({ directory, users, profiles }: Pick<Farm, 'directory' | 'users' | 'profiles'>): readonly LeftHome[] {
+/** Lists directories in the shared /home that belong to no user, except root's (lost+found). Throws file system errors. */
+export function orphanedHomes({ directory, users, profiles }: Pick<Farm, 'directory' | 'users' | 'profiles'>): readonly OrphanedHome[] {
   const homes = sharedDirectory(directory, homesPath);
   const isShared = profiles.some(({ shared }) => findShared(shared, homesPath) !== undefined);
   if (!isShared && !existsSync(homes)) return [];
   if (lstatSync(homes, { throwIfNoEntry: false }) === undefined) return [];
-  const lived = new Set(users.flatMap(({ home }) => (home.startsWith(`${homesPath}/`) ? [home.split('/')[2]] : [])));
+  const inUse = new Set(users.flatMap(({ home }) => (home.startsWith(`${homesPath}/`) ? [home.split('/')[2]] : [])));
   return readdirSync(homes)
-    .filter((name) => !lived.has(name) && !name.startsWith('.'))
+    .filter((name) => !inUse.has(name) && !name.startsWith('.'))
     .sort()
     .flatMap((name) => {
       const stat = lstatSync(join(homes, name), { throwIfNoEntry: false });

@@ -1,22 +1,22 @@
-// Reads people from the export of a directory service: LDIF (RFC 2849), with the attributes of RFC 2307 and RFC 2798.
+// Reads users from LDIF (RFC 2849) with RFC 2307 and RFC 2798 attributes.
 import { type AccountStatus, dayMs, shadowStatus } from '../config/account-status.ts';
 import { splitName } from './login-names.ts';
-import { type Fault, filled, hashSecret, isSystemId, listedSecret, type People, type Person, type Secret } from './person.ts';
+import { type UserProblem, filled, hashSecret, isSystemId, listedSecret, type UserList, type Person, type Secret } from './person.ts';
 
 interface Entry {
   readonly place: string;
-  /** The values by the attribute's name in small letters. */
+  /** Keyed by lowercase attribute name. */
   readonly values: Map<string, string[]>;
 }
 
 const personClass = /^(?:posixaccount|inetorgperson|organizationalperson|person|user)$/i;
 
-export function readLdif(text: string, source: string): People {
+export function readLdif(text: string, source: string): UserList {
   const notes: string[] = [];
   const people: Person[] = [];
   const { entries, damaged } = entriesOf(text, source);
   let others = 0;
-  // The first line `version: 1` and the last lines of ldapsearch are no entries.
+  // Skip `version: 1` and ldapsearch's trailer.
   for (const entry of entries.filter(({ values }) => values.has('dn'))) {
     if (isPerson(entry)) people.push(personOf(entry, notes));
     else others++;
@@ -40,10 +40,10 @@ function entriesOf(text: string, source: string): { readonly entries: readonly E
     if (line === '' || line === '-' || line.startsWith('#')) continue;
     const place = `${source}:${number}`;
     const [, name, mark, value = ''] = /^([\w.-]+)(?:;[\w;=-]+)?:([:<]?) *(.*)$/s.exec(line) ?? [];
-    const fault = faultOf(name, mark, value);
-    if (fault !== undefined) damaged.push({ place, faults: [fault] });
-    // `:<` names a file or an address with the value, such as a photo: it is not fetched.
-    if (name === undefined || fault !== undefined || mark === '<') continue;
+    const problem = lineProblem(name, mark, value);
+    if (problem !== undefined) damaged.push({ place, faults: [problem] });
+    // `:<` is a URL reference, such as a photo, and is not fetched.
+    if (name === undefined || problem !== undefined || mark === '<') continue;
     if (entry === undefined) {
       entry = { place, values: new Map() };
       entries.push(entry);
@@ -55,7 +55,7 @@ function entriesOf(text: string, source: string): { readonly entries: readonly E
   return { entries, damaged };
 }
 
-function faultOf(name: string | undefined, mark: string | undefined, value: string): Fault | undefined {
+function lineProblem(name: string | undefined, mark: string | undefined, value: string): UserProblem | undefined {
   if (name === undefined)
     return { says: 'the line is no attribute with a value', remedy: 'write it as name: value, or begin it with a blank if it continues the line above' };
   return mark === ':' && !/^[A-Za-z0-9+/]*={0,2}\s*$/.test(value)
@@ -97,10 +97,10 @@ function personOf({ place, values }: Entry, notes: string[]): Person {
   };
 }
 
-/** Returns the first value of an attribute, whose name is given in small letters. */
+/** Returns an attribute's first value, by lowercase name. */
 type Attributes = (name: string) => string | undefined;
 
-/** Reads the attributes with which directory services close an account. */
+/** Reads account lock and expiry attributes. */
 function statusOf(first: Attributes): AccountStatus {
   const isDisabled =
     first('pwdaccountlockedtime') !== undefined ||
@@ -110,7 +110,7 @@ function statusOf(first: Attributes): AccountStatus {
     (Number(first('useraccountcontrol')) & 2) !== 0;
   if (isDisabled) return { locked: true };
   const password = first('userpassword') ?? '';
-  // A password that is stored as it is may begin with `!`.
+  // A plaintext password may start with `!`.
   const isHashed = /^(?:!*\{[\w.-]+\}|[!*]*\$\w+\$)/.test(password);
   return shadowStatus({
     hash: isHashed ? password.replace(/^\{crypt\}/i, '') : '',

@@ -1,12 +1,12 @@
-// Makes login names of people's names: the first letter of the given name, and the family name. Anna Müller is amueller.
+// Derives logins from first initial and family name: Anna Müller becomes amueller.
 
 export interface PersonName {
   readonly given: string;
   readonly family: string;
 }
 
-/** Letters that are more than a Latin letter with an accent, as passports spell them (ICAO Doc 9303, part 3). */
-const spelled: Readonly<Record<string, string>> = {
+/** From ICAO Doc 9303, part 3, for letters where dropping the accent is not enough. */
+const transliterations: Readonly<Record<string, string>> = {
   ä: 'ae',
   ö: 'oe',
   ü: 'ue',
@@ -21,8 +21,8 @@ const spelled: Readonly<Record<string, string>> = {
   ı: 'i',
   ł: 'l',
 };
-/** Most letters of a made name: people have to type it, and a number may follow. */
-const lettersMax = 20;
+/** Short enough to type and to append a number. */
+const maxLoginLength = 20;
 
 /** Splits `Anna Maria Müller` before its last word, and `Müller, Anna Maria` at the comma. */
 export function splitName(text: string): PersonName {
@@ -40,16 +40,16 @@ function tidy(text: string): string {
   return text.normalize('NFC').replace(/\s+/g, ' ').trim();
 }
 
-/** Returns the login name that a person gets if it is free; undefined for a name without Latin letters. */
+/** Returns the preferred login; undefined for a name without Latin letters. */
 export function loginStem({ given, family }: PersonName): string | undefined {
   const [first, last] = [latin(given), latin(family)];
   const stem = last === '' ? first : `${first.slice(0, 1)}${last}`;
-  return stem === '' ? undefined : stem.slice(0, lettersMax);
+  return stem === '' ? undefined : stem.slice(0, maxLoginLength);
 }
 
 function latin(text: string): string {
   return [...text.normalize('NFC').toLowerCase()]
-    .map((letter) => spelled[letter] ?? letter)
+    .map((letter) => transliterations[letter] ?? letter)
     .join('')
     .normalize('NFKD')
     .replace(/[^a-z]/g, '');

@@ -1,5 +1,4 @@
-// Makes homes in shared paths from /etc/skel, as useradd(8) does. A home appears whole, by a rename.
-// All names are reached through descriptors: a symlink that a node has put into a shared path must not lead root out of it.
+// Atomically creates homes in shared paths from /etc/skel, like useradd(8). Uses directory descriptors so that a node's symlink cannot redirect root.
 import {
   closeSync,
   constants,
@@ -15,9 +14,9 @@ import {
   symlinkSync,
   unlinkSync,
 } from 'node:fs';
-import { sentence, systemCode } from '../../base/errors.ts';
+import { errorMessage, systemCode } from '../../base/errors.ts';
 import { type Base, type BaseObject, resolveBasePath } from '../../tree/base.ts';
-import { at, look } from '../../tree/disk/descriptors.ts';
+import { fdPath, lstatAt } from '../../tree/disk/descriptors.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import type { TagClient } from '../../tree/tags/tags.ts';
 import { sharedDirectory } from '../config/directory.ts';
@@ -28,34 +27,34 @@ export interface WantedHome {
   readonly user: string;
   readonly uid: number;
   readonly gid: number;
-  /** The shared path that the home lies in, and the rest of the home's path below that. */
+  /** The containing shared path, and the home's path within it. */
   readonly shared: string;
   readonly within: string;
   readonly image: ImageVersion;
-  /** The client whose versions of tagged names go into the home. */
+  /** Used to resolve tagged names. */
   readonly client: TagClient;
 }
 
-export interface HomesOrder {
+export interface HomesRequest {
   readonly directory: string;
   readonly overlay: readonly OverlayFile[];
   readonly homes: readonly WantedHome[];
 }
 
 export interface HomesMade {
-  /** Names of the users who have got a home. */
+  /** Users whose home was created. */
   readonly made: readonly string[];
   readonly failed: readonly { readonly user: string; readonly code: string; readonly error: string }[];
   /** The shared paths that had no directory before. */
   readonly paths: readonly { readonly path: string; readonly image: ImageVersion; readonly leftOut: readonly string[] }[];
 }
 
-/** The name of a home while it is filled. One name is enough: a farm has one server, which makes one home at a time. */
-const unfinished = '.farm-new-home';
+/** One name suffices: the only server creates one home at a time. */
+const stagingName = '.farm-new-home';
 const directoryFlags = constants.O_RDONLY | constants.O_DIRECTORY;
 
-/** Makes the homes that do not exist. A home that cannot be made does not keep the others from it. */
-export async function makeHomes({ directory, overlay, homes }: HomesOrder): Promise<HomesMade> {
+/** Creates missing homes, continuing after failures. */
+export async function makeHomes({ directory, overlay, homes }: HomesRequest): Promise<HomesMade> {
   const images = new Images(directory, overlay);
   const made: string[] = [];
   const failed: HomesMade['failed'][number][] = [];
@@ -74,38 +73,38 @@ export async function makeHomes({ directory, overlay, homes }: HomesOrder): Prom
     } catch (error) {
       const code = systemCode(error);
       if (code === undefined) throw error;
-      // The path of a descriptor tells a reader nothing.
-      failed.push({ user: home.user, code, error: sentence(error).replace(/, \w+ '\/proc\/self\/fd\/.*/s, '') });
+      // Strip the meaningless /proc/self/fd path.
+      failed.push({ user: home.user, code, error: errorMessage(error).replace(/, \w+ '\/proc\/self\/fd\/.*/s, '') });
     }
   }
   return { made, failed, paths };
 }
 
-/** Makes the home and the directories above it, which belong to root. Returns false if something has the home's name. */
+/** Creates the home and its root-owned parents. Returns false if the name exists. */
 function makeBelow(parent: number, [name = '', ...rest]: readonly string[], base: Base, home: WantedHome): boolean {
-  const isThere = look(parent, name) !== undefined;
+  const exists = lstatAt(parent, name) !== undefined;
   if (rest.length > 0) {
-    if (!isThere) mkdirSync(at(parent, name));
+    if (!exists) mkdirSync(fdPath(parent, name));
     return inside(parent, name, (fd) => {
-      if (!isThere) settle(fd, { uid: 0, gid: 0 }, 0o755);
+      if (!exists) setOwnerAndSync(fd, { uid: 0, gid: 0 }, 0o755);
       return makeBelow(fd, rest, base, home);
     });
   }
-  if (isThere) return false;
-  remove(parent, unfinished);
+  if (exists) return false;
+  remove(parent, stagingName);
   try {
-    mkdirSync(at(parent, unfinished), 0o700);
-    inside(parent, unfinished, (fd) => {
+    mkdirSync(fdPath(parent, stagingName), 0o700);
+    inside(parent, stagingName, (fd) => {
       fill(fd, base, resolveBasePath(base, 'etc/skel'), home);
-      settle(fd, home, 0o700);
+      setOwnerAndSync(fd, home, 0o700);
     });
-    // rename(2) would replace an empty directory that somebody has made meanwhile.
-    if (look(parent, name) !== undefined) return false;
-    renameSync(at(parent, unfinished), at(parent, name));
+    // rename(2) would replace an empty directory created meanwhile.
+    if (lstatAt(parent, name) !== undefined) return false;
+    renameSync(fdPath(parent, stagingName), fdPath(parent, name));
     fsyncSync(parent);
     return true;
   } finally {
-    remove(parent, unfinished);
+    remove(parent, stagingName);
   }
 }
 
@@ -113,18 +112,18 @@ function makeBelow(parent: number, [name = '', ...rest]: readonly string[], base
 function fill(directory: number, base: Base, from: BaseObject | undefined, home: WantedHome): void {
   for (const { name, id } of from?.directory?.visible(home.client, 0) ?? []) {
     const object = base.object(id);
-    const path = at(directory, name);
+    const path = fdPath(directory, name);
     if (object?.kind === 'directory') {
       mkdirSync(path, 0o700);
       inside(directory, name, (fd) => {
         fill(fd, base, object, home);
-        settle(fd, home, object.mode & 0o777);
+        setOwnerAndSync(fd, home, object.mode & 0o777);
       });
     } else if (object?.kind === 'file') {
       const fd = openSync(path, 'wx', 0o600);
       closing(fd, () => {
         writeContent(fd, object.content);
-        settle(fd, home, object.mode & 0o777);
+        setOwnerAndSync(fd, home, object.mode & 0o777);
       });
     } else if (object?.kind === 'symlink') {
       symlinkSync(Buffer.from(object.target ?? '', 'latin1'), path);
@@ -133,25 +132,24 @@ function fill(directory: number, base: Base, from: BaseObject | undefined, home:
   }
 }
 
-/** Gives a file or directory its owner and mode, and writes it to the disk. */
-function settle(fd: number, { uid, gid }: Pick<WantedHome, 'uid' | 'gid'>, mode: number): void {
+function setOwnerAndSync(fd: number, { uid, gid }: Pick<WantedHome, 'uid' | 'gid'>, mode: number): void {
   fchownSync(fd, uid, gid);
   fchmodSync(fd, mode);
   fsyncSync(fd);
 }
 
 function remove(parent: number, name: string): void {
-  const stat = look(parent, name);
+  const stat = lstatAt(parent, name);
   if (stat?.isDirectory() === true) {
     inside(parent, name, (fd) => {
-      for (const child of readdirSync(at(fd), 'latin1')) remove(fd, child);
+      for (const child of readdirSync(fdPath(fd), 'latin1')) remove(fd, child);
     });
-    rmdirSync(at(parent, name));
-  } else if (stat !== undefined) unlinkSync(at(parent, name));
+    rmdirSync(fdPath(parent, name));
+  } else if (stat !== undefined) unlinkSync(fdPath(parent, name));
 }
 
 function inside<Result>(parent: number, name: string, act: (fd: number) => Result): Result {
-  const fd = openSync(at(parent, name), directoryFlags | constants.O_NOFOLLOW);
+  const fd = openSync(fdPath(parent, name), directoryFlags | constants.O_NOFOLLOW);
   return closing(fd, () => act(fd));
 }
 

@@ -1,6 +1,6 @@
-// Reads people from the texts of passwd(5) and shadow(5).
+// Reads users from passwd(5) and shadow(5).
 import { shadowFields, shadowStatus } from '../config/account-status.ts';
-import { filled, hashSecret, isSystemId, type People, type Person, type Secret } from './person.ts';
+import { filled, hashSecret, isSystemId, type UserList, type Person, type Secret } from './person.ts';
 
 /** The text of a file, and its name for messages. */
 export interface NamedText {
@@ -8,7 +8,7 @@ export interface NamedText {
   readonly source: string;
 }
 
-export function readPasswd(passwd: NamedText, shadow: NamedText | undefined): People {
+export function readPasswd(passwd: NamedText, shadow: NamedText | undefined): UserList {
   const notes: string[] = [];
   const people: Person[] = [];
   const secrets = new Map<string, readonly string[]>();

@@ -1,31 +1,31 @@
-// Makes passwords for people, and their hashes for crypt(3): sha512crypt of crypt(5), after "Unix crypt using SHA-256 and SHA-512".
+// Generates passwords and sha512crypt hashes (crypt(5); "Unix crypt using SHA-256 and SHA-512").
 import { createHash, randomInt } from 'node:crypto';
 
 /** The digits of crypt(5)'s base 64, and the letters of its salts. */
 const digits = './0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
-/** The default of the method, which a hash does not name. */
+/** The default, which is omitted from the hash. */
 const rounds = 5000;
-/** Most bytes of a password: libxcrypt refuses 512, and PAM cuts what is longer. */
-const bytesMax = 256;
+/** libxcrypt rejects 512 bytes, and PAM truncates beyond that. */
+const maxPasswordBytes = 256;
 
-/** Characters that nobody reads as others (no l, 1, i, o, 0), without y and z, which keyboards swap. */
+/** Omits lookalikes (l, 1, i, o, 0), and y and z, which keyboard layouts swap. */
 const readable = 'abcdefghjkmnpqrstuvwx23456789';
-/** Twelve of them are 58 bits. */
-const madeLength = 12;
+/** 58 bits of entropy. */
+const generatedLength = 12;
 
 export function makePassword(): string {
-  return randomText(readable, madeLength);
+  return randomText(readable, generatedLength);
 }
 
 function randomText(letters: string, length: number): string {
   return Array.from({ length }, () => letters[randomInt(letters.length)]).join('');
 }
 
-/** Returns the reason why nobody could log in with this password, or undefined. The reason never quotes it. */
-export function passwordFault(password: string): string | undefined {
+/** Returns why a password is unusable, if it is, without quoting it. */
+export function passwordProblem(password: string): string | undefined {
   if (password === '') return 'the password is empty';
   if (/[\p{Cc}\ufffd]/u.test(password)) return 'the password has a character that cannot be typed at a login';
-  return Buffer.byteLength(password) > bytesMax ? `the password is longer than ${bytesMax} bytes` : undefined;
+  return Buffer.byteLength(password) > maxPasswordBytes ? `the password is longer than ${maxPasswordBytes} bytes` : undefined;
 }
 
 /** Placeholders that exports write where they hide a password or have none. */
@@ -36,7 +36,7 @@ const placeholders: readonly RegExp[] = [
   /^(?:#(?:N\/A|NV|REF!|VALUE!|NAME\?|DIV\/0!|NUM!|NULL!|ERROR!)|\\N|System\.Security\.SecureString)$/,
 ];
 
-/** Returns true for a field of a list that stands in for a password, such as `****`: everybody could guess it. */
+/** Detects guessable placeholders such as `****`. */
 export function isPlaceholder(field: string): boolean {
   return placeholders.some((placeholder) => placeholder.test(field));
 }

@@ -1,24 +1,24 @@
-// A person who is to become a user, as a list or a command line describes one.
+// Describes a user to be added, from a list or the command line.
 import type { AccountStatus } from '../config/account-status.ts';
 import type { PersonName } from './login-names.ts';
 import { isPlaceholder, isUsableHash } from './passwords.ts';
 
-/** The password that a person comes with. `none`: the account has no password, and is to get none. */
+/** The supplied password. `none`: the account stays without one. */
 export type Secret = { readonly kind: 'hash'; readonly hash: string } | { readonly kind: 'plain'; readonly text: string } | { readonly kind: 'none' };
 
-/** Something that keeps a person from becoming a user. */
-export interface Fault {
+/** A reason why a user cannot be added. */
+export interface UserProblem {
   readonly says: string;
   readonly remedy: string;
 }
 
-/** The values are not checked yet; numbers are texts, as they were written. */
+/** Unvalidated input; numbers are still strings. */
 export interface Person {
   /** File and line, such as class.csv:3. */
   readonly place?: string | undefined;
   readonly login?: string | undefined;
   readonly fullName?: string | undefined;
-  /** The name of which a login is made if there is none. */
+  /** Used to derive a missing login. */
   readonly parts?: PersonName | undefined;
   readonly uid?: string | undefined;
   readonly gid?: string | undefined;
@@ -28,13 +28,13 @@ export interface Person {
   readonly sshKeys?: readonly string[] | undefined;
   readonly secret?: Secret | undefined;
   readonly status?: AccountStatus | undefined;
-  /** The faults that reading has found. */
-  readonly faults?: readonly Fault[] | undefined;
+  /** Errors found while parsing. */
+  readonly faults?: readonly UserProblem[] | undefined;
 }
 
-export interface People {
+export interface UserList {
   readonly people: readonly Person[];
-  /** Sentences about parts of the list that are left out, and about choices that were made in reading it. */
+  /** Messages about skipped parts and guesses made. */
   readonly notes: readonly string[];
 }
 
@@ -61,7 +61,7 @@ export function hashSecret(hash: string, who: string, notes: string[]): Secret |
   return undefined;
 }
 
-/** Reads a field that has a password as it is, a hash of crypt(5), or `{SCHEME}hash` (RFC 2307 5.3). Returns undefined, with a note, for a placeholder. */
+/** Parses a plaintext password, crypt(5) hash or `{SCHEME}hash` (RFC 2307 5.3). A placeholder yields undefined and a note. */
 export function listedSecret(field: string | undefined, who: string, notes: string[]): Secret | undefined {
   if (field === undefined) return undefined;
   if (isPlaceholder(field)) {

@@ -1,11 +1,11 @@
-// Decides which people become users, with which login and number, and finds all reasons why some cannot. Pure.
+// Validates new users and allocates their logins and uids. Pure.
 import { FarmError } from '../../base/errors.ts';
 import type { AccountStatus } from '../config/account-status.ts';
 import type { UserAccount } from '../config/accounts.ts';
 import type { UserEntry } from '../edit/users-text.ts';
 import { freeLogin, loginStem } from './login-names.ts';
-import type { Fault, Person } from './person.ts';
-import { personFaults } from './person-faults.ts';
+import type { UserProblem, Person } from './person.ts';
+import { validateUser } from './validate-user.ts';
 import { nextUid, type TakenAccounts } from './taken-accounts.ts';
 
 export interface UsersPlan {
@@ -19,13 +19,13 @@ export interface UsersPlan {
 
 /** Throws `users.invalid` with a line for each fault. `editable` has the logins whose entries can be changed. */
 export function planUsers(people: readonly Person[], taken: TakenAccounts, editable: ReadonlySet<string>): UsersPlan {
-  const known = knownPeople(people, taken.users);
+  const known = matchExistingUsers(people, taken.users);
   const fresh = people.filter((person) => !known.has(person));
   const clashesOf = clashFinder(taken);
-  const complaints = fresh.flatMap((person) => [...personFaults(person, taken), ...clashesOf(person)].map((fault) => complaint(person, fault)));
-  if (complaints.length > 0) {
+  const errorLines = fresh.flatMap((person) => [...validateUser(person, taken), ...clashesOf(person)].map((problem) => formatProblem(person, problem)));
+  if (errorLines.length > 0) {
     const { compare } = new Intl.Collator('en', { numeric: true });
-    throw new FarmError('users.invalid', complaints.sort(compare).join('\n'), 'nobody was added');
+    throw new FarmError('users.invalid', errorLines.sort(compare).join('\n'), 'nobody was added');
   }
   const accounts = [...taken.users, ...taken.groups].map(({ name }) => name);
   const names = new Set([...accounts, ...taken.imageNames, ...taken.left.keys(), ...fresh.flatMap(({ login }) => login ?? [])]);
@@ -53,8 +53,8 @@ export function planUsers(people: readonly Person[], taken: TakenAccounts, edita
   return { added, closed, known: [...known.values()], notes: [...statusNotes(added), ...notes, ...groupNotes(added)] };
 }
 
-/** Finds the people of a list who are users: by login, unless number or name say that it is somebody else; without a login by their full name. */
-function knownPeople(people: readonly Person[], users: readonly UserAccount[]): ReadonlyMap<Person, string> {
+/** Matches by login, unless uid or name disagree; without a login, by full name. */
+function matchExistingUsers(people: readonly Person[], users: readonly UserAccount[]): ReadonlyMap<Person, string> {
   const known = new Map<Person, string>();
   const unclaimed = new Set(users);
   const listed = people.filter(({ place, faults = [] }) => place !== undefined && faults.length === 0);
@@ -73,8 +73,8 @@ function isSame({ login, uid, fullName }: Person, user: UserAccount): boolean {
   return uid !== undefined || fullName === undefined || user.fullName === undefined || fullName === user.fullName;
 }
 
-/** Returns a function that finds who has a person's login or number, among the taken ones and the people that it was called with before. */
-function clashFinder(taken: TakenAccounts): (person: Person) => readonly Fault[] {
+/** Returns a stateful check for login and uid conflicts with existing accounts and earlier entries. */
+function clashFinder(taken: TakenAccounts): (person: Person) => readonly UserProblem[] {
   const names = new Map<string, string>([
     ...[...taken.imageNames].map((name) => [name, 'an account of the image'] as const),
     ...taken.users.map(({ name, uid }) => [name, `the user with uid ${uid}`] as const),
@@ -91,18 +91,18 @@ function clashFinder(taken: TakenAccounts): (person: Person) => readonly Fault[]
       ...(nameHolder === undefined ? [] : [{ says: `the login belongs to ${nameHolder}`, remedy: 'choose another' }]),
       ...(uidHolder === undefined ? [] : [{ says: `uid ${uid} belongs to ${uidHolder}`, remedy: 'choose another' }]),
     ];
-    return faults.length > 0 ? faults : [...ownGroupFaults(person, uid, taken), ...leftHomeFaults(person, uid, taken)];
+    return faults.length > 0 ? faults : [...ownGroupProblems(person, uid, taken), ...orphanedHomeProblems(person, uid, taken)];
   };
 }
 
-function ownGroupFaults(person: Person, uid: number | undefined, taken: TakenAccounts): readonly Fault[] {
+function ownGroupProblems(person: Person, uid: number | undefined, taken: TakenAccounts): readonly UserProblem[] {
   const group = mainGroup(person, taken) === undefined ? taken.groups.find(({ name, gid }) => name === person.login || gid === uid) : undefined;
   if (group === undefined) return [];
   return [{ says: `the user's own group would have the name or number of group ${group.name} (gid ${group.gid})`, remedy: 'choose another login or uid' }];
 }
 
-/** A new person must not get the files of a removed one by chance. */
-function leftHomeFaults({ login = '', home = `/home/${login}` }: Person, uid: number | undefined, { left }: TakenAccounts): readonly Fault[] {
+/** A new user must not inherit a removed user's files by accident. */
+function orphanedHomeProblems({ login = '', home = `/home/${login}` }: Person, uid: number | undefined, { left }: TakenAccounts): readonly UserProblem[] {
   const owner = left.get(home.replace(/^\/home\//, ''));
   if (owner === undefined || owner === uid) return [];
   return [{ says: `shared${home} is there, with the files of uid ${owner}`, remedy: `give this user uid ${owner} to have them again, or move them away` }];
@@ -148,7 +148,7 @@ function groupNotes(added: UsersPlan['added']): readonly string[] {
   return [...new Set(lost)].map((gid) => `gid ${gid} is not under \`groups\` in farm.yaml: its users get a main group of their own`);
 }
 
-function complaint({ place, login, fullName }: Person, { says, remedy }: Fault): string {
+function formatProblem({ place, login, fullName }: Person, { says, remedy }: UserProblem): string {
   const parts = [place, (login ?? fullName)?.slice(0, 60), `${says}; ${remedy}`];
   return parts
     .filter((part) => part !== undefined && part !== '')

@@ -1,6 +1,6 @@
 // Reads the columns of a table that say whether an account is closed, as directory services export them.
 import type { AccountStatus } from '../config/account-status.ts';
-import { wordOf } from '../import/columns.ts';
+import { normalizeHeading } from '../import/columns.ts';
 
 const yes = /^(?:true|yes|y|1|x|wahr|ja|vrai|oui|verdadero|si)$/;
 const no = /^(?:false|no|n|0|falsch|nein|faux|non|falso)$/;
@@ -15,7 +15,7 @@ const flagsHeading = 'useraccountcontrol';
 const disabledFlag = 2;
 
 export function isStatusHeading(heading: string): boolean {
-  const word = wordOf(heading);
+  const word = normalizeHeading(heading);
   return word === flagsHeading || [open, closed, status].some((pattern) => pattern.test(word));
 }
 
@@ -24,7 +24,7 @@ export function rowStatus(headings: readonly string[], cells: readonly string[],
   const verdicts = headings.map((heading, index) => {
     const value = cells[index]?.trim() ?? '';
     if (value === '' || !isStatusHeading(heading)) return false;
-    const verdict = closes(wordOf(heading), wordOf(value));
+    const verdict = closes(normalizeHeading(heading), normalizeHeading(value));
     if (verdict === undefined) notes.push(`${who} has "${value}" in column ${heading}, which is not understood and does not lock the account`);
     return verdict;
   });

@@ -1,23 +1,23 @@
-// The names and numbers that a new user cannot get: those of users, groups and images, and of homes that removed users have left.
+// Collects the names and ids in use by users, groups, images and orphaned homes.
 import { firstId, type Group, type UserAccount } from '../config/accounts.ts';
 import type { Farm } from '../config/farm.ts';
 import { withAccounts } from '../config/server-account-files.ts';
 import { imageAccounts } from '../published/file-owners.ts';
-import { leftHomes } from './homes.ts';
+import { orphanedHomes } from './homes.ts';
 
 export interface TakenAccounts {
   /** The users of farm.yaml, and those of this server that nodes get. */
   readonly users: readonly UserAccount[];
   readonly groups: readonly Group[];
-  /** The groups that stand under `groups` in farm.yaml, and can be a main group. */
+  /** Groups under `groups` in farm.yaml, usable as primary groups. */
   readonly namedGroups: readonly Group[];
-  /** Names of users and groups of the built images. Their accounts would hide a user of the same name. */
+  /** Image accounts, which would shadow a user of the same name. */
   readonly imageNames: ReadonlySet<string>;
   /** Groups of the built images; undefined while none is built. */
   readonly imageGroups: ReadonlySet<string> | undefined;
-  /** Owners of the directories in the shared /home that no user has, by their name. */
+  /** Owner uids of orphaned homes, by name. */
   readonly left: ReadonlyMap<string, number>;
-  /** The numbers of `users_from_server`, which this server may give out later. */
+  /** The uid range reserved for `users_from_server`. */
   readonly serverRange: { readonly first: number; readonly last: number } | undefined;
   /** The largest number in use. */
   readonly highest: number;
@@ -26,7 +26,7 @@ export interface TakenAccounts {
 export function takenAccounts(written: Farm): TakenAccounts {
   const farm = withAccounts(written);
   const images = imageAccounts(farm);
-  const left = new Map(leftHomes(farm).map(({ name, uid }) => [name, uid]));
+  const left = new Map(orphanedHomes(farm).map(({ name, uid }) => [name, uid]));
   const ofImages = images.flatMap(({ user, group }) => [...user, ...group]);
   const own = new Set(written.users.flatMap(({ name, uid, gid }) => (uid === gid ? [name] : [])));
   const numbers = [...farm.users.map(({ uid }) => uid), ...[...ofImages, ...left].map(([, id]) => id).filter((id) => id <= 60_000 || id > 65_535)];
@@ -38,12 +38,12 @@ export function takenAccounts(written: Farm): TakenAccounts {
     imageGroups: images.length === 0 ? undefined : new Set(images.flatMap(({ group }) => [...group.keys()])),
     left,
     serverRange: farm.usersFromServer,
-    // The first number is left to the first account of an image that is built later.
+    // Reserve the first id for an account in a future image.
     highest: numbers.reduce((most, id) => Math.max(most, id), firstId),
   };
 }
 
-/** Returns the next number above `highest` that is no group's, not systemd's, and not this server's to give. */
+/** Returns the next uid above `highest`, skipping gids and the ranges of systemd and the server. */
 export function nextUid(highest: number, gids: ReadonlySet<number>, range: TakenAccounts['serverRange']): number {
   let uid = highest + 1;
   for (;;) {

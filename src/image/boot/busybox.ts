@@ -1,12 +1,9 @@
-// Lists the applets of a busybox, and makes a root file system of it alone (recipe `base: busybox`).
+// Lists busybox applets and builds a busybox-only root file system (recipe `base: busybox`).
 import { readFileSync } from 'node:fs';
 import { run } from '../../base/processes.ts';
 import type { RootWriter } from '../root/root-writer.ts';
 
-/**
- * Returns the paths at which a busybox would install its applets, such as `usr/bin/env`; without `linuxrc`, whose place is at the top. The busybox is run for
- * this, so it has to be made for this machine's processor.
- */
+/** Returns applet paths such as `usr/bin/env`, except `linuxrc`. Runs busybox, so it must match the host's architecture. */
 export async function appletPaths(busybox: string, signal: AbortSignal): Promise<readonly string[]> {
   const listed = (await run(busybox, ['--list-full'], { signal })).toString('latin1').split('\n');
   return listed.filter((path) => /^(usr\/)?s?bin\/[^/]+$/.test(path));
@@ -32,7 +29,7 @@ const directories: readonly (readonly [path: string, mode?: number])[] = [
   ['var/tmp', 0o1777],
 ];
 
-/** Adds the busybox with its `licence`, a link for each applet, and the directories that init(8) and programs expect. Files that packages have brought stay. */
+/** Adds busybox, its licence, applet links and the standard directories. Files from packages take precedence. */
 export async function addBusyboxRoot(root: RootWriter, busybox: string, licence: string, epoch: number, signal: AbortSignal): Promise<void> {
   const metadata = { mode: 0o755, uid: 0, gid: 0, mtime: { seconds: epoch, nanoseconds: 0 } };
   for (const [path, mode = 0o755] of directories) if (!root.has(path)) root.addDirectory(path, { ...metadata, mode });
@@ -48,11 +45,8 @@ export async function addBusyboxRoot(root: RootWriter, busybox: string, licence:
   }
 }
 
-/**
- * Returns true for a path from the root that a root of busybox does not need: files that mmdebstrap leaves for a package manager, and the documentation of
- * packages except licences.
- */
-export function isLeftOut(path: string): boolean {
+/** Matches package manager files left by mmdebstrap, and documentation other than licences. */
+export function isExcludedFromBusyboxRoot(path: string): boolean {
   return /^(etc\/(apt|dpkg|hostname|resolv\.conf)|usr\/(lib\/dpkg|share\/(doc\/[^/]+\/(?!copyright$).+|dpkg|lintian|bug|man|info|locale))|var\/(lib|cache|log)\/(apt|dpkg))(\/|$)/.test(
     path,
   );

@@ -4,7 +4,7 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync,
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { type RunOptions, run } from '../../base/processes.ts';
-import type { ImageManifest } from '../built.ts';
+import type { ImageManifest } from '../manifest.ts';
 import { afterCpio, type CpioEntry, cpioFile, encodeCpio } from '../formats/cpio.ts';
 import {
   formatModulesAlias,
@@ -14,7 +14,7 @@ import {
   plainModulePath,
   readModuleIndex,
   selectModules,
-  withoutLost,
+  withoutMissingModules,
 } from '../formats/modules.ts';
 import { imagesSource } from '../recipe.ts';
 import { publicKeyPath } from '../sign.ts';
@@ -25,17 +25,17 @@ import { microcodeArchive } from './microcode.ts';
 const busyboxPath = 'bin/busybox';
 
 export interface InitramfsOptions {
-  /** Returns the file on this server for a path in the kernel's lib/modules/RELEASE, which has depmod's tables; undefined if the root has none there. */
+  /** Maps a path under lib/modules/RELEASE to a file on the server, if it exists. */
   readonly moduleFile: (path: string) => string | undefined;
   readonly release: string;
   /** Directory lib/firmware of the root, which may be missing. */
   readonly firmwareDirectory: string;
   readonly modules: ModuleChoice;
-  /** Path of a busybox that needs no library. */
+  /** Path of a statically linked busybox. */
   readonly busybox: string;
-  /** Directory for modules while they are unpacked: it must not exist yet, and is removed. */
+  /** Temporary directory for decompressing modules; must not exist. */
   readonly workDirectory: string;
-  /** The farm's public key: an initramfs that has it boots nothing without a signature. See sign.ts. */
+  /** The farm's public key. If set, the initramfs boots only signed images (see sign.ts). */
   readonly modulus: string | undefined;
   /** Modification time of every file in the archive, in seconds since 1970. */
   readonly epoch: number;
@@ -49,7 +49,7 @@ export interface Initramfs {
   readonly about: ImageManifest['initramfs'];
 }
 
-/** Builds the initramfs; the same files give the same bytes. Throws `FarmError` `image.module`, `initramfs.entry`, `program.*`. */
+/** Builds the initramfs reproducibly. Throws `FarmError` `image.module`, `initramfs.entry`, `program.*`. */
 export async function buildInitramfs(options: InitramfsOptions): Promise<Initramfs> {
   const { moduleFile, release } = options;
   const table = (name: string): string => {
@@ -57,13 +57,13 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
     if (file !== undefined && existsSync(file)) return readFileSync(file, 'latin1');
     throw new FarmError('image.kernel', `the modules of the kernel ${release} have no ${name}`, `run in the root: depmod ${release}`);
   };
-  const whole = readModuleIndex({
+  const fullIndex = readModuleIndex({
     dep: table('modules.dep'),
     builtin: table('modules.builtin'),
     softdep: table('modules.softdep'),
     alias: table('modules.alias'),
   });
-  const index = withoutLost(whole, (path) => moduleFile(path) === undefined);
+  const index = withoutMissingModules(fullIndex, (path) => moduleFile(path) === undefined);
   const chosen = selectModules(index, options.modules);
   options.onProgress(`${chosen.length} modules`);
   const entries = new Map<string, CpioEntry>();
@@ -84,7 +84,7 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   add({ path: 'etc/report-stage', mode: 0o755, kind: 'file', data: readFileSync(join(imagesSource, 'initramfs/report-stage')) });
   if (options.modulus !== undefined) add({ path: publicKeyPath, mode: 0o644, kind: 'file', data: Buffer.from(`${options.modulus}\n`) });
   const modules = `lib/modules/${options.release}`;
-  const plain = await plainModules(options, chosen);
+  const plain = await decompressModules(options, chosen);
   for (const [path, data] of plain) add({ path: `${modules}/${plainModulePath(path)}`, mode: 0o644, kind: 'file', data });
   const firmware = findFirmware(new Map([...plain].map(([path, data]) => [moduleName(path), data])), options.firmwareDirectory);
   for (const [path, data] of firmware.files) add({ path: `lib/firmware/${path}`, mode: 0o644, kind: 'file', data });
@@ -92,8 +92,7 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   add({ path: `${modules}/modules.alias`, mode: 0o644, kind: 'file', data: Buffer.from(formatModulesAlias(index, chosen), 'latin1') });
   const archive = encodeCpio(entries.values(), options.epoch);
   options.onProgress(`compressing ${Math.round(archive.length / 1e6)} MB`);
-  // zstd unpacks five times as fast as xz, and packs better than gzip. Level 19 would save an eighth of the size, and take half a minute more of each build. One
-  // thread, because the number of threads must not show in the output.
+  // zstd decompresses five times faster than xz and compresses better than gzip. Level 19 would save an eighth but add 30 s per build. Single-threaded for reproducible output.
   const bytes = await run('zstd', ['-12', '--single-thread', '-q', '-c'], { input: archive, signal: options.signal });
   const about = { modules: chosen.length, unpackedBytes: archive.length, choice: options.modules, lacksFirmware: firmware.lacking };
   return { bytes: Buffer.concat([microcodeArchive(options.firmwareDirectory, options.epoch), bytes]), about };
@@ -104,10 +103,7 @@ export function unpackInitramfs(path: string, options: Pick<RunOptions, 'signal'
   return run('zstd', ['--decompress', '--stdout', '--quiet'], { ...options, input: afterCpio(readFileSync(path)) });
 }
 
-/**
- * Writes the busybox of an initramfs to `output`, to build another one with it: it needs no library, unlike perhaps this server's own. Throws `FarmError`
- * `image.damaged`, `program.*`.
- */
+/** Extracts the static busybox from an initramfs for reuse; the server's own may be dynamically linked. Throws `FarmError` `image.damaged`, `program.*`. */
 export async function extractBusybox(initramfs: string, output: string, signal: AbortSignal): Promise<void> {
   const archive = await unpackInitramfs(initramfs, { signal });
   const busybox = cpioFile(archive, busyboxPath);
@@ -122,8 +118,8 @@ async function addBusybox(options: InitramfsOptions, add: (entry: CpioEntry) => 
     if (path !== busyboxPath) add({ path, mode: 0o777, kind: 'symlink', target: `/${busyboxPath}` });
 }
 
-/** Returns the modules' bytes without the compression that Debian gives each: kernel and busybox take them as they are, and the archive packs better. */
-async function plainModules(options: InitramfsOptions, chosen: readonly string[]): Promise<Map<string, Buffer>> {
+/** Uncompressed modules load directly, and the archive as a whole compresses better. */
+async function decompressModules(options: InitramfsOptions, chosen: readonly string[]): Promise<Map<string, Buffer>> {
   const { moduleFile, workDirectory, signal } = options;
   const fileOf = (path: string): string => {
     const file = moduleFile(path);
@@ -139,7 +135,7 @@ async function plainModules(options: InitramfsOptions, chosen: readonly string[]
       chosen.flatMap((path, position) => (path.endsWith('.ko') ? [] : [[path, join(workDirectory, `${position}${path.slice(path.lastIndexOf('.ko'))}`)]])),
     );
     for (const [path, copy] of copies) copyFileSync(fileOf(path), copy);
-    // All modules are unpacked by the same process, because starting three hundred would take longer than the work. Debian packs modules by xz, Ubuntu by zstd, Alpine by gzip.
+    // One process per format, since spawning 300 would take longer than the work. Debian uses xz, Ubuntu zstd, Alpine gzip.
     for (const [suffix, program] of [
       ['.xz', 'xz'],
       ['.zst', 'zstd'],

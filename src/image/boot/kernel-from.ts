@@ -1,10 +1,10 @@
-// Gives a root without a kernel, such as that of a container, the kernel and initramfs of another image.
+// Copies another image's kernel and initramfs to a root that has none, such as a container's.
 
 import type { KeyObject } from 'node:crypto';
 import { copyFileSync, createReadStream, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
-import type { ImageManifest } from '../built.ts';
+import type { ImageManifest } from '../manifest.ts';
 import { type ManifestEntry, parseMtree } from '../formats/mtree.ts';
 import { metadataOf, type RootWriter } from '../root/root-writer.ts';
 import { isSignedWith } from '../sign.ts';
@@ -31,7 +31,7 @@ export async function addModules(root: RootWriter, { directory, manifest }: Kern
   }
 }
 
-/** Returns the directory that a program in the root finds as /lib/modules. */
+/** Resolves /lib/modules within the root. */
 function modulesIn(root: RootWriter): string {
   const lib = root.entry('lib');
   if (lib === undefined || lib.kind === 'directory') return 'lib/modules';
@@ -39,7 +39,7 @@ function modulesIn(root: RootWriter): string {
   throw new FarmError(
     'image.kernel',
     'there is no place for kernel modules: /lib of the root is neither a directory nor a symlink to usr/lib',
-    'mend the root',
+    'fix /lib in the root',
   );
 }
 
@@ -58,7 +58,7 @@ async function copy(root: RootWriter, entry: ManifestEntry, path: string, direct
 export async function copyBootFiles(building: string, { directory, manifest }: KernelDonor, signingKey: KeyObject | undefined): Promise<void> {
   if (!(await isSignedWith(signingKey, directory))) {
     const why =
-      signingKey === undefined ? 'wants signatures, and the farm has no image key any more' : "is not signed with the farm's image key, but every new image is";
+      signingKey === undefined ? 'requires signatures, and the farm has no image key any more' : "is not signed with the farm's image key, but every new image is";
     throw new FarmError('image.signature', `the initramfs of image ${manifest.name} ${why}`, `build that image again: farm image build ${manifest.name}`);
   }
   for (const name of ['kernel', 'initramfs']) copyFileSync(join(directory, name), join(building, name));

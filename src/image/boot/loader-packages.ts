@@ -27,7 +27,7 @@ const debianFiles: readonly LoaderFile[] = [
   { from: 'memtest86+', path: 'boot/memtest86+x64.efi', name: 'memtest.efi' },
 ];
 
-/** Files that Ubuntu has elsewhere: shim and helper are in one package, and alternatives(7) choose between this shim and the one before it. */
+/** Ubuntu's differing paths. Shim and its helper share a package, and alternatives(7) selects the latest or previous shim. */
 const ubuntuFiles: readonly LoaderFile[] = [
   // Ubuntu's package ipxe has only a link to this file.
   { from: 'grub-ipxe', path: 'boot/ipxe.efi', name: 'ipxe.efi' },
@@ -45,28 +45,25 @@ export function loaderPackages(distribution: Distribution): readonly string[] {
   return [...new Set(files[distribution].map(({ from }) => from))];
 }
 
-/** Returns true if loaders of an image come from a package of that name, in whatever distribution. */
+/** Checks all supported distributions. */
 export function isLoaderPackage(name: string): boolean {
   return Object.values(files).some((each) => each.some(({ from }) => from === name));
 }
 
 const licences = 'LICENSES';
 
-/**
- * Makes loaders/ in `building` from the packages, which are unpacked below `aside` in directories of their names. Throws `FarmError` `image.loader` if a
- * package of this release lacks a file.
- */
-export function placeLoaders(building: string, aside: string, distribution: Distribution): void {
+/** Populates loaders/ from the packages in `unpackDirectory`/NAME. Throws `FarmError` `image.loader` if a file is missing. */
+export function installLoaders(building: string, unpackDirectory: string, distribution: Distribution): void {
   const loaders = join(building, 'loaders');
   mkdirSync(join(loaders, licences), { recursive: true });
-  for (const { from, path, name } of files[distribution]) copy(aside, from, path, join(loaders, name));
-  // Most loaders are under the GPL: who passes them on has to pass on the licence.
-  for (const name of loaderPackages(distribution)) copy(aside, name, `usr/share/doc/${name}/copyright`, join(loaders, licences, name));
+  for (const { from, path, name } of files[distribution]) copy(unpackDirectory, from, path, join(loaders, name));
+  // Most loaders are GPL, so the licence must ship with them.
+  for (const name of loaderPackages(distribution)) copy(unpackDirectory, name, `usr/share/doc/${name}/copyright`, join(loaders, licences, name));
   writeNbi(join(loaders, 'memtest'), undefined, '', join(loaders, 'memtest.nbi'));
 }
 
-function copy(aside: string, from: string, path: string, to: string): void {
-  const source = inPackage(join(aside, from), path);
+function copy(unpackDirectory: string, from: string, path: string, to: string): void {
+  const source = resolveInPackage(join(unpackDirectory, from), path);
   if (!existsSync(source)) {
     throw new FarmError(
       'image.loader',
@@ -77,20 +74,20 @@ function copy(aside: string, from: string, path: string, to: string): void {
   copyFileSync(source, to);
 }
 
-/** Returns the path of a file in an unpacked package. A link in a package leads from the package's own root: Debian 12 has a link to ipxe.efi in /boot. */
-function inPackage(top: string, path: string): string {
+/** Resolves absolute symlinks against the package root: Debian 12 links ipxe.efi to /boot. */
+function resolveInPackage(top: string, path: string): string {
   const at = join(top, path);
   if (lstatSync(at, { throwIfNoEntry: false })?.isSymbolicLink() !== true) return at;
   const target = readlinkSync(at);
   return target.startsWith('/') ? join(top, target) : join(at, '..', target);
 }
 
-/** Kernel command line in an image, where no node's own is known: an initramfs without a root on its command line asks DHCP for it. */
-const anyNode = 'console=ttyS0,115200 console=tty0';
+/** Not node-specific: without a root on the command line, the initramfs gets it from DHCP. */
+const genericCommandLine = 'console=ttyS0,115200 console=tty0';
 
 /** Writes kernel.nbi from the kernel and initramfs in `building`. Throws `FarmError` `image.kernel` for a kernel that does not fit in such a file. */
-export function placeNetBootImage(building: string): void {
-  writeNbi(join(building, 'kernel'), join(building, 'initramfs'), anyNode, join(building, 'kernel.nbi'));
+export function writeNetBootImage(building: string): void {
+  writeNbi(join(building, 'kernel'), join(building, 'initramfs'), genericCommandLine, join(building, 'kernel.nbi'));
 }
 
 function writeNbi(kernelPath: string, initramfsPath: string | undefined, commandLine: string, to: string): void {
@@ -105,7 +102,7 @@ function writeNbi(kernelPath: string, initramfsPath: string | undefined, command
   }
 }
 
-/** Returns the paths of all files that `placeLoaders` and `placeNetBootImage` have made, from `building`. */
+/** Lists the output of `installLoaders` and `writeNetBootImage`, relative to `building`. */
 export function loaderContents(building: string): readonly string[] {
   const below = (directory: string): readonly string[] =>
     readdirSync(join(building, directory), { withFileTypes: true }).flatMap((entry) =>

@@ -1,7 +1,7 @@
 // Finds the kernels of a root, wherever its distribution puts them, and the modules of each.
 import { closeSync, openSync, readSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
-import { fileAt, type RootFiles } from '../root/links.ts';
+import { resolveFileInRoot, type RootFiles } from '../root/links.ts';
 
 export interface RootKernel {
   readonly release: string;
@@ -11,23 +11,22 @@ export interface RootKernel {
   readonly modules: string;
 }
 
-/** Places of kernels, the most telling first. `release` is in the path where the distribution writes it there. */
-const places: readonly RegExp[] = [
-  /^boot\/(?:vmlinuz|kernel)-(?<release>[^/]+)$/, // Debian, Ubuntu, Fedora, Rocky; the flavour stands there in Alpine (lts) and Arch (linux)
+/** In order of preference. `release` is captured where the path contains it. */
+const kernelPathPatterns: readonly RegExp[] = [
+  /^boot\/(?:vmlinuz|kernel)-(?<release>[^/]+)$/, // Debian, Ubuntu, Fedora, Rocky; Alpine (lts) and Arch (linux) use the flavour instead
   /^boot\/[^/]+\/(?<release>[^/]+)\/linux$/, // kernel-install(8) with entries of the Boot Loader Specification
   /^(?:usr\/)?lib\/modules\/(?<release>[^/]+)\/vmlinuz$/, // the package's own copy in Fedora, Rocky, openSUSE and Arch, also in a container
   /^boot\/(?:vmlinuz|bzImage|kernel)$/,
 ];
 
-/** Returns true if a kernel may lie at a path. */
 export function isKernelPath(path: string): boolean {
-  return places.some((place) => place.test(path));
+  return kernelPathPatterns.some((pattern) => pattern.test(path));
 }
 
-/** Reads the release that the kernel at a path itself says; undefined if it says none. */
+/** Reads the release embedded in a kernel file, if any. */
 type ReleaseOf = (path: string) => string | undefined;
 
-/** Returns the kernel that has modules, by its release or the newest. Throws `FarmError` `image.kernel`. */
+/** Returns the requested or newest kernel that has modules. Throws `FarmError` `image.kernel`. */
 export function chooseKernel(files: RootFiles, wanted: string | undefined, releaseOf: ReleaseOf): RootKernel {
   const kernels = kernelsIn(files, releaseOf);
   const newestFirst = kernels.flatMap(({ modules, ...kernel }) => (modules === undefined ? [] : [{ ...kernel, modules }]));
@@ -47,10 +46,10 @@ export function chooseKernel(files: RootFiles, wanted: string | undefined, relea
   );
 }
 
-/** Returns each kernel once, from the most telling place that has it. */
+/** Lists each release once, at its preferred path. */
 function kernelsIn(files: RootFiles, releaseOf: ReleaseOf): readonly (Omit<RootKernel, 'modules'> & { readonly modules: string | undefined })[] {
   const paths = [...files].filter(([path, { kind }]) => kind === 'file' && isKernelPath(path)).map(([path]) => path);
-  const found = places.flatMap((place) => paths.flatMap((path) => (place.test(path) ? [{ path, named: place.exec(path)?.groups?.['release'] }] : [])));
+  const found = kernelPathPatterns.flatMap((pattern) => paths.flatMap((path) => (pattern.test(path) ? [{ path, named: pattern.exec(path)?.groups?.['release'] }] : [])));
   const kernels = new Map<string, Omit<RootKernel, 'modules'> & { readonly modules: string | undefined }>();
   for (const { path, named } of found) {
     const release = named !== undefined && modulesOf(files, named) !== undefined ? named : (releaseOf(path) ?? named);
@@ -77,10 +76,10 @@ export function releaseInKernel(file: string): string | undefined {
   return /^[\w.+~-]{1,64}(?= |\0)/.exec(head.toString('latin1', at + 0x200, at + 0x300))?.[0];
 }
 
-/** Returns a function that finds the file on the server for a path in the modules' directory. Links lead to other files of the root (`weak-updates`). */
+/** Returns a resolver from module paths to server files, following symlinks within the root (`weak-updates`). */
 export function moduleFiles(files: RootFiles, rootDirectory: string, modules: string): (path: string) => string | undefined {
   return (path) => {
-    const found = fileAt(files, `${modules}/${path}`);
+    const found = resolveFileInRoot(files, `${modules}/${path}`);
     return found === undefined ? undefined : `${rootDirectory}/${found}`;
   };
 }

@@ -17,15 +17,12 @@ const typeBits = { file: 0o100000, directory: 0o040000, symlink: 0o120000, chara
 
 const magic = '070701';
 
-/** Bytes of the largest file: newc has 32 bits for the size, and a larger file would be cut without notice. */
-const largestFile = 0xffff_ffff;
+/** newc sizes are 32-bit; a larger file would be silently truncated. */
+const maxFileBytes = 0xffff_ffff;
 /** Block size of GNU cpio, so that archives can be compared; nothing else needs it. */
 const archiveBlock = 512;
 
-/**
- * Returns the archive of `entries`: sorted, owned by root, inode numbers in sequence, every time `mtime` (seconds), so that the same entries in any order
- * give the same bytes. Throws `FarmError` `initramfs.entry` for entries that the format or the kernel's unpacker cannot take.
- */
+/** Builds a reproducible archive: sorted, owned by root, sequential inodes, fixed `mtime` (seconds). Throws `FarmError` `initramfs.entry` for entries that the format or kernel cannot handle. */
 export function encodeCpio(entries: Iterable<CpioEntry>, mtime = 0): Buffer {
   const sorted = [...entries].sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0));
   const directories = new Set<string>(['']);
@@ -85,10 +82,10 @@ function check(entry: CpioEntry, previous: string | undefined, directories: Read
   }
   if (path === previous) throw new FarmError('initramfs.entry', `${path} is twice in the initramfs`);
   if (!directories.has(path.slice(0, Math.max(0, path.lastIndexOf('/'))))) {
-    // The kernel (init/initramfs.c) creates the entries in their order, and makes no directory by itself.
+    // The kernel (init/initramfs.c) extracts in order and does not create parent directories.
     throw new FarmError('initramfs.entry', `${path} has no directory to be in, so the kernel would leave it out`);
   }
-  if (entry.kind === 'file' && entry.data.length > largestFile) {
+  if (entry.kind === 'file' && entry.data.length > maxFileBytes) {
     throw new FarmError('initramfs.entry', `${path} is ${entry.data.length} bytes; the cpio format of an initramfs takes less than 4 GiB`);
   }
 }

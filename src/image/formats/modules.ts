@@ -1,7 +1,7 @@
 // Chooses the kernel modules of an initramfs, by classes, with everything they depend on (modules.dep(5)).
 import { FarmError } from '../../base/errors.ts';
 
-/** The tables of depmod and of the kernel build about one kernel's modules. */
+/** A kernel's depmod and modules.builtin tables. */
 export interface ModuleIndex {
   /** Paths that each module needs, by path under lib/modules/RELEASE. */
   readonly needs: ReadonlyMap<string, readonly string[]>;
@@ -15,21 +15,21 @@ export interface ModuleIndex {
 }
 
 interface ModuleClass {
-  /** Directories of which every module is taken. */
+  /** Include every module in these directories. */
   readonly directories: readonly string[];
-  /** Prefixes of names of which every module is taken. */
+  /** Include every module with these name prefixes. */
   readonly prefixes?: readonly string[];
   /** Modules that the kernel may lack, because it was configured without the hardware. */
   readonly optional: readonly string[];
-  /** Modules without which the class is of no use; they may be built into the kernel. */
+  /** Must exist, as modules or built in. */
   readonly required: readonly string[];
 }
 
 /** Classes that a recipe may list under `modules`. */
 export const moduleClasses = {
-  /** Wired cards, and the PHY drivers that they load for the chip that they find. */
+  /** Wired NICs and the PHY drivers they load on demand. */
   ethernet: { directories: ['kernel/drivers/net/ethernet', 'kernel/drivers/net/phy', 'kernel/drivers/net/mdio'], optional: [], required: ['af_packet'] },
-  /** Network cards of virtual machines: KVM, VMware, Hyper-V, Xen. */
+  /** Virtual NICs: KVM, VMware, Hyper-V, Xen. */
   virtual: { directories: [], optional: ['virtio_mmio', 'vmxnet3', 'hv_netvsc', 'pci_hyperv', 'xen_netfront'], required: ['virtio_pci', 'virtio_net'] },
   'usb-ethernet': { directories: ['kernel/drivers/net/usb'], optional: ['xhci_pci', 'ehci_pci', 'ohci_pci', 'uhci_hcd'], required: ['usbcore'] },
   /** Keyboards, for the shell on the console. */
@@ -37,7 +37,7 @@ export const moduleClasses = {
   nfs: { directories: [], optional: [], required: ['nfs', 'nfsv3', 'sunrpc'] },
   overlay: { directories: [], optional: [], required: ['overlay'] },
   squashfs: { directories: [], optional: [], required: ['squashfs', 'loop'] },
-  /** Disks of PCs and of virtual machines, and their file systems, for the program that `farm boot NODE reinstall` runs; and boot media. */
+  /** Disk and file system drivers, for `farm boot NODE reinstall` and boot media. */
   disk: {
     directories: [],
     prefixes: ['pata_'],
@@ -66,7 +66,7 @@ export type ModuleClassName = keyof typeof moduleClasses;
 /** Classes of modules, or every module that the kernel has. */
 export type ModuleChoice = 'all' | readonly ModuleClassName[];
 
-/** Returns a module's name: that of `kernel/fs/nfs/nfs-v3.ko.xz` is `nfs_v3`, because the kernel takes `-` and `_` for the same. */
+/** Maps `kernel/fs/nfs/nfs-v3.ko.xz` to `nfs_v3`; the kernel treats `-` and `_` alike. */
 export function moduleName(path: string): string {
   return path
     .slice(path.lastIndexOf('/') + 1)
@@ -79,17 +79,17 @@ export function readModuleIndex(files: { readonly dep: string; readonly builtin:
   const needs = new Map<string, readonly string[]>();
   for (const line of files.dep.split('\n')) {
     const colon = line.indexOf(':');
-    if (colon > 0) needs.set(line.slice(0, colon), words(line.slice(colon + 1)));
+    if (colon > 0) needs.set(line.slice(0, colon), splitWords(line.slice(colon + 1)));
   }
   const before = new Map<string, readonly string[]>();
-  for (const [keyword, name, ...rest] of files.softdep.split('\n').map(words)) {
+  for (const [keyword, name, ...rest] of files.softdep.split('\n').map(splitWords)) {
     if (keyword !== 'softdep' || name === undefined || !rest.includes('pre:')) continue;
     const post = rest.indexOf('post:');
     const pre = rest.slice(rest.indexOf('pre:') + 1, post > rest.indexOf('pre:') ? post : undefined);
     before.set(moduleName(name), [...(before.get(moduleName(name)) ?? []), ...pre.map(moduleName)]);
   }
   const aliases: (readonly [string, string])[] = [];
-  for (const [keyword, pattern, name] of files.alias.split('\n').map(words)) {
+  for (const [keyword, pattern, name] of files.alias.split('\n').map(splitWords)) {
     if (keyword === 'alias' && pattern !== undefined && name !== undefined) aliases.push([pattern, moduleName(name)]);
   }
   return {
@@ -106,15 +106,15 @@ export function readModuleIndex(files: { readonly dep: string; readonly builtin:
   };
 }
 
-/** Returns the index without modules whose file is lost, such as links of `weak-updates` to a kernel that was removed. */
-export function withoutLost(index: ModuleIndex, isLost: (path: string) => boolean): ModuleIndex {
-  const lost = new Set([...index.needs.keys()].filter(isLost));
+/** Drops modules whose file is missing, such as dangling `weak-updates` links. */
+export function withoutMissingModules(index: ModuleIndex, isMissing: (path: string) => boolean): ModuleIndex {
+  const lost = new Set([...index.needs.keys()].filter(isMissing));
   if (lost.size === 0) return index;
   const needs = new Map([...index.needs].flatMap(([path, wanted]) => (lost.has(path) ? [] : [[path, wanted.filter((each) => !lost.has(each))] as const])));
   return { ...index, needs, paths: new Map([...index.paths].filter(([, path]) => !lost.has(path))) };
 }
 
-function words(text: string): string[] {
+function splitWords(text: string): string[] {
   return text.split(/\s+/).filter((word) => word !== '');
 }
 
@@ -125,12 +125,12 @@ function words(text: string): string[] {
 export function selectModules(index: ModuleIndex, choice: ModuleChoice): string[] {
   if (choice === 'all') return [...index.needs.keys()].sort();
   const chosen = new Set<string>();
-  const open = choice.flatMap((name) => membersOf(index, name));
-  for (let path = open.pop(); path !== undefined; path = open.pop()) {
+  const worklist = choice.flatMap((name) => membersOf(index, name));
+  for (let path = worklist.pop(); path !== undefined; path = worklist.pop()) {
     if (chosen.has(path)) continue;
     chosen.add(path);
-    open.push(...(index.needs.get(path) ?? []));
-    for (const name of index.before.get(moduleName(path)) ?? []) open.push(...providersOf(index, name));
+    worklist.push(...(index.needs.get(path) ?? []));
+    for (const name of index.before.get(moduleName(path)) ?? []) worklist.push(...providersOf(index, name));
   }
   return [...chosen].sort();
 }
@@ -161,12 +161,12 @@ function pathOf(index: ModuleIndex, module: string): string[] {
   return path === undefined ? [] : [path];
 }
 
-/** Returns a module's path in the initramfs, where modules are not packed one by one. */
+/** Strips the compression suffix, as in the initramfs. */
 export function plainModulePath(path: string): string {
   return path.replace(/(\.ko)\.(xz|zst|gz)$/, '$1');
 }
 
-/** Writes modules.dep for the chosen modules alone. Every dependency is among them, because the selection includes all of them. */
+/** Formats modules.dep for the chosen modules, which already include their dependencies. */
 export function formatModulesDep(index: ModuleIndex, chosen: readonly string[]): string {
   return chosen.map((path) => `${[`${plainModulePath(path)}:`, ...(index.needs.get(path) ?? []).map(plainModulePath)].join(' ')}\n`).join('');
 }

@@ -21,10 +21,10 @@ const typeNames: Readonly<Record<Kind, string>> = {
 };
 const kinds: ReadonlyMap<string, Kind> = new Map(Object.entries(typeNames).map(([kind, name]) => [name, kind as Kind]));
 
-/** Bytes that vis(3), a glob of mtree(8), or splitting at blanks and `=` would take for something else. */
+/** Bytes that are special to vis(3), mtree(8) globs or field splitting. */
 const unsafeByte = /[^A-Za-z0-9!$%&'()+,\-./:;<>@\]^_{|}~]/g;
 
-/** Writes the manifest of `entries`, sorted so that a directory comes before its contents; the same entries give the same text. */
+/** Formats the manifest deterministically, each directory before its contents. */
 export function formatMtree(entries: Iterable<ManifestEntry>): Buffer {
   const sorted = [...entries].sort((a, b) => comparePaths(a.path, b.path));
   const names = new Map<number, number>();
@@ -51,7 +51,7 @@ function formatEntry(entry: ManifestEntry, links: number): string {
   return `${words.join(' ')}\n`;
 }
 
-/** Compares two paths part by part, so that `a/b` stands right after `a` and before `a.b`. */
+/** Compares by component, so `a/b` sorts after `a` and before `a.b`. */
 function comparePaths(a: string, b: string): number {
   const left = a === '.' ? '' : a.replaceAll('/', '\0');
   const right = b === '.' ? '' : b.replaceAll('/', '\0');
@@ -91,14 +91,14 @@ function parseEntry(name: string, values: ReadonlyMap<string, string>, offset: n
   return {
     path: readPath(name, offset),
     kind,
-    mode: number(values.get('mode'), 8, 0o7777, offset),
-    uid: number(values.get('uid'), 10, 0xffff_ffff, offset),
-    gid: number(values.get('gid'), 10, 0xffff_ffff, offset),
-    size: kind === 'file' ? number(values.get('size'), 10, Number.MAX_SAFE_INTEGER, offset) : (target?.length ?? 0),
+    mode: parseNumber(values.get('mode'), 8, 0o7777, offset),
+    uid: parseNumber(values.get('uid'), 10, 0xffff_ffff, offset),
+    gid: parseNumber(values.get('gid'), 10, 0xffff_ffff, offset),
+    size: kind === 'file' ? parseNumber(values.get('size'), 10, Number.MAX_SAFE_INTEGER, offset) : (target?.length ?? 0),
     mtime: readTime(values.get('time'), offset),
     target,
     device: kind === 'block' || kind === 'character' ? readDevice(values.get('device'), offset) : undefined,
-    inode: values.has('inode') ? number(values.get('inode'), 10, Number.MAX_SAFE_INTEGER, offset) : undefined,
+    inode: values.has('inode') ? parseNumber(values.get('inode'), 10, Number.MAX_SAFE_INTEGER, offset) : undefined,
     sha256: values.get('sha256digest') ?? values.get('sha256'),
   };
 }
@@ -107,34 +107,34 @@ function parseEntry(name: string, values: ReadonlyMap<string, string>, offset: n
 function readPath(name: string, offset: number): string {
   if (name === '.') return name;
   const path = unescapeBytes(name.startsWith('./') ? name.slice(2) : name, offset);
-  const whole = name.includes('/') && path.split('/').every((part) => part !== '' && part !== '.' && part !== '..' && !part.includes('\0'));
-  if (!whole) throw new WireError('mtree.entry', offset, `"${name}" is no path from the root`);
+  const isValid = name.includes('/') && path.split('/').every((part) => part !== '' && part !== '.' && part !== '..' && !part.includes('\0'));
+  if (!isValid) throw new WireError('mtree.entry', offset, `"${name}" is not a path from the root`);
   return path;
 }
 
 function unescapeBytes(text: string, offset: number): string {
   return text.replace(/\\(.{0,3})/g, (_escape, digits: string) => {
-    if (!/^[0-3][0-7]{2}$/.test(digits)) throw new WireError('mtree.escape', offset, `"\\${digits}" is no byte in octal`);
+    if (!/^[0-3][0-7]{2}$/.test(digits)) throw new WireError('mtree.escape', offset, `"\\${digits}" is not an octal escape`);
     return String.fromCharCode(Number.parseInt(digits, 8));
   });
 }
 
-function number(text: string | undefined, base: 8 | 10, largest: number, offset: number): number {
+function parseNumber(text: string | undefined, base: 8 | 10, max: number, offset: number): number {
   const value = /^\d{1,16}$/.test(text ?? '') ? Number.parseInt(text ?? '', base) : Number.NaN;
-  if (!(value <= largest) || (base === 8 && /[89]/.test(text ?? '')))
-    throw new WireError('mtree.value', offset, `"${text ?? ''}" is no number up to ${largest}`);
+  if (!(value <= max) || (base === 8 && /[89]/.test(text ?? '')))
+    throw new WireError('mtree.value', offset, `"${text ?? ''}" is not a number up to ${max}`);
   return value;
 }
 
 /** Reads `seconds.nanoseconds`; the part after the point is a count, not a fraction (mtree(5)). */
 function readTime(text: string | undefined, offset: number): ImageEntry['mtime'] {
   const match = /^(-?\d{1,15})(?:\.(\d{1,9}))?$/.exec(text ?? '');
-  if (match === null) throw new WireError('mtree.value', offset, `"${text ?? ''}" is no time`);
+  if (match === null) throw new WireError('mtree.value', offset, `"${text ?? ''}" is not a valid time`);
   return { seconds: Number(match[1]), nanoseconds: Number(match[2] ?? 0) };
 }
 
 function readDevice(text: string | undefined, offset: number): NonNullable<ImageEntry['device']> {
   const match = /^linux,(\d{1,10}),(\d{1,10})$/.exec(text ?? '');
-  if (match === null) throw new WireError('mtree.value', offset, `"${text ?? ''}" is no device=linux,MAJOR,MINOR`);
+  if (match === null) throw new WireError('mtree.value', offset, `"${text ?? ''}" is not device=linux,MAJOR,MINOR`);
   return { major: Number(match[1]), minor: Number(match[2]) };
 }

@@ -2,7 +2,7 @@
 import { WireError } from '../../base/errors.ts';
 import type { Timestamp } from '../../tree/tree.ts';
 
-export const block = 512;
+export const blockBytes = 512;
 
 /** A hole of a sparse file, and the stored bytes after it. A file that is not sparse is one segment without a hole. */
 export interface Segment {
@@ -10,12 +10,12 @@ export interface Segment {
   readonly length: number;
 }
 
-/** A piece of a hole as it is read. */
+/** Reused when reading holes. */
 const zeros = Buffer.alloc(65_536);
 
-/** The bytes of an archive, which can be taken in their order only. */
-export class Blocks {
-  /** Number of bytes taken since the archive's start. */
+/** Sequential reader for an archive. */
+export class BlockReader {
+  /** Bytes consumed so far. */
   offset = 0;
   private readonly source: AsyncIterator<Uint8Array>;
   private chunk: Buffer = Buffer.alloc(0);
@@ -25,7 +25,7 @@ export class Blocks {
   }
 
   /** Returns between one and `max` bytes; undefined at the end. */
-  private async some(max: number): Promise<Buffer | undefined> {
+  private async readSome(max: number): Promise<Buffer | undefined> {
     while (this.chunk.length === 0) {
       const { done, value } = await this.source.next();
       if (done === true) return undefined;
@@ -37,23 +37,23 @@ export class Blocks {
     return piece;
   }
 
-  /** Lets go of the source: a file stays open, and a program that unpacks the archive waits for ever, if nobody reads the rest. */
+  /** Releases the source. Otherwise an unread remainder keeps a file open or a decompressor blocked. */
   async close(): Promise<void> {
     await this.source.return?.();
   }
 
   /** Returns the next header; undefined at the end of the bytes. */
   async next(): Promise<Buffer | undefined> {
-    const first = await this.some(block);
-    if (first === undefined || first.length === block) return first;
-    return Buffer.concat([first, await this.exactly(block - first.length)]);
+    const first = await this.readSome(blockBytes);
+    if (first === undefined || first.length === blockBytes) return first;
+    return Buffer.concat([first, await this.exactly(blockBytes - first.length)]);
   }
 
   async exactly(size: number): Promise<Buffer> {
     const pieces: Buffer[] = [];
     for (let left = size; left > 0; ) {
-      const piece = await this.some(left);
-      if (piece === undefined) throw this.short();
+      const piece = await this.readSome(left);
+      if (piece === undefined) throw this.truncatedError();
       pieces.push(piece);
       left -= piece.length;
     }
@@ -62,26 +62,26 @@ export class Blocks {
 
   async skip(size: number): Promise<void> {
     for (let left = size; left > 0; ) {
-      const piece = await this.some(left);
-      if (piece === undefined) throw this.short();
+      const piece = await this.readSome(left);
+      if (piece === undefined) throw this.truncatedError();
       left -= piece.length;
     }
   }
 
-  /** Returns the content of a member: the stored bytes, and zeros for holes. `end` is where the member ends; a reader that comes later gets an error. */
-  async *pieces(segments: readonly Segment[], end: number): AsyncGenerator<Buffer> {
+  /** Yields a member's content, with zeros for holes. Throws if the archive has already advanced past it (`end`). */
+  async *chunks(segments: readonly Segment[], end: number): AsyncGenerator<Buffer> {
     for (const { hole, length } of segments) {
       for (let left = hole; left > 0; left -= zeros.length) yield zeros.subarray(0, Math.min(left, zeros.length));
       for (let left = length; left > 0; ) {
-        const piece = this.offset + left <= end ? await this.some(left) : undefined;
-        if (piece === undefined) throw this.short();
+        const piece = this.offset + left <= end ? await this.readSome(left) : undefined;
+        if (piece === undefined) throw this.truncatedError();
         left -= piece.length;
         yield piece;
       }
     }
   }
 
-  private short(): WireError {
+  private truncatedError(): WireError {
     return new WireError('tar.short', this.offset, 'the archive ends in the middle of a member');
   }
 }
@@ -101,14 +101,14 @@ export function numeric(header: Buffer, at: number, length: number, offset: numb
     throw new WireError('tar.number', offset + at, 'a number of more than 53 bits');
   }
   const digits = cString(field).trim();
-  if (!/^[0-7]*$/.test(digits)) throw new WireError('tar.number', offset + at, `${JSON.stringify(digits)} is no octal number`);
+  if (!/^[0-7]*$/.test(digits)) throw new WireError('tar.number', offset + at, `${JSON.stringify(digits)} is not an octal number`);
   return digits === '' ? 0 : Number.parseInt(digits, 8);
 }
 
 /** Reads a number of a pax record. Throws `tar.number`. */
-export function wholeNumber(text: string | undefined, offset: number): number {
+export function paxNumber(text: string | undefined, offset: number): number {
   const value = /^\d{1,16}$/.test(text ?? '') ? Number(text) : Number.NaN;
-  if (!Number.isSafeInteger(value)) throw new WireError('tar.number', offset, `${JSON.stringify(text ?? '')} is no number`);
+  if (!Number.isSafeInteger(value)) throw new WireError('tar.number', offset, `${JSON.stringify(text ?? '')} is not a number`);
   return value;
 }
 
@@ -122,7 +122,7 @@ export function paxRecords(bytes: Buffer, offset: number): Map<string, string> {
     const length = /^\d{1,7}$/.test(digits) ? Number(digits) : 0;
     const equals = bytes.indexOf(0x3d, blank);
     if (length === 0 || at + length > bytes.length || equals < 0 || equals >= at + length || bytes[at + length - 1] !== 0x0a) {
-      throw new WireError('tar.pax', offset + block + at, 'a malformed pax record');
+      throw new WireError('tar.pax', offset + blockBytes + at, 'a malformed pax record');
     }
     const key = bytes.toString('latin1', blank + 1, equals);
     const value = bytes.toString('latin1', equals + 1, at + length - 1);
@@ -138,7 +138,7 @@ export function paxRecords(bytes: Buffer, offset: number): Map<string, string> {
 export function paxTime(text: string | undefined, offset: number): Timestamp | undefined {
   if (text === undefined || text === '') return undefined;
   const match = /^(-?)(\d{1,15})(?:\.(\d*))?$/.exec(text);
-  if (match === null) throw new WireError('tar.number', offset, `${JSON.stringify(text)} is no time`);
+  if (match === null) throw new WireError('tar.number', offset, `${JSON.stringify(text)} is not a valid time`);
   const nanoseconds = Number((match[3] ?? '').slice(0, 9).padEnd(9, '0'));
   const seconds = Number(match[2]);
   if (match[1] === '') return { seconds, nanoseconds };

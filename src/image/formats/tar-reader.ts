@@ -3,12 +3,12 @@ import { WireError } from '../../base/errors.ts';
 import type { Device, Timestamp } from '../../tree/tree.ts';
 import type { ExtendedAttributes } from './extended-attributes.ts';
 import type { TarEntry } from './tar.ts';
-import { Blocks, block, cString, numeric, paxRecords, paxTime, wholeNumber } from './tar-fields.ts';
-import { readSegments, sparseMap, sparsePieces } from './tar-sparse.ts';
+import { BlockReader, blockBytes, cString, numeric, paxRecords, paxTime, paxNumber } from './tar-fields.ts';
+import { readSegments, sparseMap, sparseSegments } from './tar-sparse.ts';
 
 /** A member of an archive. Paths, targets and names are bytes, one character each. */
 export interface TarMember {
-  /** Path as the archive has it, perhaps with `./`, `/` or `..`. */
+  /** As stored; may contain `./`, a leading `/` or `..`. */
   readonly path: string;
   readonly kind: TarEntry['kind'];
   /** Permission bits, 0 to 0o7777. */
@@ -18,7 +18,7 @@ export interface TarMember {
   readonly mtime: Timestamp;
   /** Bytes of a file, holes included; 0 for everything else. */
   readonly size: number;
-  /** Target of a symlink, or the path of which a hard link is one more name. */
+  /** Symlink or hard link target. */
   readonly target: string;
   readonly device: Device;
   readonly attributes: ExtendedAttributes;
@@ -26,15 +26,15 @@ export interface TarMember {
   readonly acl: boolean;
 }
 
-/** A member while the reader stands at it. Content that is not read is skipped. */
+/** The reader's current member. Unread content is skipped. */
 export interface StreamedMember extends TarMember {
   readonly content: AsyncIterable<Buffer>;
-  /** Offset of the content in the archive; undefined if the content does not lie there in one piece. */
+  /** Archive offset of the content; undefined for a sparse file. */
   readonly at: number | undefined;
 }
 
-/** Bytes that names and pax records of one member may take: Linux allows 64 KiB for an attribute, and a file has few of them. */
-const extraMax = 1 << 20;
+/** Per member. Linux allows 64 KiB per attribute, and files have few. */
+const maxExtendedHeaderBytes = 1 << 20;
 
 const kinds: ReadonlyMap<string, TarEntry['kind']> = new Map([
   ...(['0', '\0', '7', 'S'] as const).map((flag) => [flag, 'file'] as const),
@@ -46,21 +46,18 @@ const kinds: ReadonlyMap<string, TarEntry['kind']> = new Map([
   ['6', 'fifo'],
 ]);
 
-/** Records that stand before a member and describe it. */
-interface Extra {
+/** Long names and pax records preceding a member. */
+interface ExtendedHeader {
   readonly records: ReadonlyMap<string, string>;
   readonly path: string | undefined;
   readonly target: string | undefined;
 }
 
-const nothing: Extra = { records: new Map(), path: undefined, target: undefined };
+const emptyExtendedHeader: ExtendedHeader = { records: new Map(), path: undefined, target: undefined };
 
-/**
- * Returns the members of an archive in their order. Memory holds one header and its records, never content. Throws `WireError` (`tar.*`) with the offset in
- * the archive. An archive that ends without its two blocks of zeros is accepted. The source is closed at the end, and if the reader leaves before that.
- */
+/** Yields members in order without buffering their content. Tolerates a missing end-of-archive marker and always closes the source. Throws `WireError` (`tar.*`) with the archive offset. */
 export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncGenerator<StreamedMember> {
-  const blocks = new Blocks(source);
+  const blocks = new BlockReader(source);
   try {
     yield* members(blocks);
   } finally {
@@ -68,14 +65,14 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncGenerato
   }
 }
 
-async function* members(blocks: Blocks): AsyncGenerator<StreamedMember> {
+async function* members(blocks: BlockReader): AsyncGenerator<StreamedMember> {
   const globals = new Map<string, string>();
-  let extra = nothing;
+  let extra = emptyExtendedHeader;
   for (;;) {
     const offset = blocks.offset;
     const header = await blocks.next();
     if (header === undefined || header.every((byte) => byte === 0)) return;
-    checkSum(header, offset);
+    verifyChecksum(header, offset);
     const flag = header.toString('latin1', 156, 157);
     if (flag === 'x' || flag === 'X' || flag === 'g' || flag === 'L' || flag === 'K') {
       extra = addExtra(extra, globals, flag, await body(blocks, numeric(header, 124, 12, offset), offset), offset);
@@ -87,14 +84,14 @@ async function* members(blocks: Blocks): AsyncGenerator<StreamedMember> {
     }
     const records = globals.size === 0 ? extra.records : new Map([...globals, ...extra.records]);
     const member = readMember(header, flag, { ...extra, records }, offset);
-    extra = nothing;
-    yield* streamed(blocks, member, header, flag, records, offset);
+    extra = emptyExtendedHeader;
+    yield* streamMember(blocks, member, header, flag, records, offset);
   }
 }
 
-/** Returns one member with its content, and then skips the content that was not read. */
-async function* streamed(
-  blocks: Blocks,
+/** Yields one member, then skips its unread content. */
+async function* streamMember(
+  blocks: BlockReader,
   member: TarMember,
   header: Buffer,
   flag: string,
@@ -110,50 +107,50 @@ async function* streamed(
     left -= blocks.offset - from;
   }
   const { path, size } = map === undefined ? { path: member.path, size: stored } : sparseNames(member, header, flag, records, offset);
-  const pieces = sparsePieces(map, size, left, offset);
+  const pieces = sparseSegments(map, size, left, offset);
   const end = blocks.offset + padded(left);
-  yield { ...member, path, size, content: blocks.pieces(pieces, end), at: map === undefined ? blocks.offset : undefined };
+  yield { ...member, path, size, content: blocks.chunks(pieces, end), at: map === undefined ? blocks.offset : undefined };
   await blocks.skip(end - blocks.offset);
 }
 
-/** Returns name and size of a sparse file, whose header may have another name, and the size of the stored bytes. */
+/** Returns a sparse file's real name and size, which may differ from its header. */
 function sparseNames(member: TarMember, header: Buffer, flag: string, records: ReadonlyMap<string, string>, offset: number) {
   if (flag === 'S') return { path: member.path, size: numeric(header, 483, 12, offset) };
   const size = records.get('GNU.sparse.realsize') ?? records.get('GNU.sparse.size');
-  return { path: records.get('GNU.sparse.name') ?? member.path, size: wholeNumber(size, offset) };
+  return { path: records.get('GNU.sparse.name') ?? member.path, size: paxNumber(size, offset) };
 }
 
 function padded(size: number): number {
-  return Math.ceil(size / block) * block;
+  return Math.ceil(size / blockBytes) * blockBytes;
 }
 
 function sizeOf(header: Buffer, records: ReadonlyMap<string, string>, offset: number): number {
   const text = records.get('size');
-  const size = text === undefined ? numeric(header, 124, 12, offset) : wholeNumber(text, offset);
+  const size = text === undefined ? numeric(header, 124, 12, offset) : paxNumber(text, offset);
   if (size < 0) throw new WireError('tar.number', offset, `a size of ${size} bytes`);
   return size;
 }
 
-async function body(blocks: Blocks, size: number, offset: number): Promise<Buffer> {
-  if (size < 0 || size > extraMax)
-    throw new WireError('tar.extra', offset, `${size} bytes of names and attributes for one member; at most ${extraMax} are read`);
+async function body(blocks: BlockReader, size: number, offset: number): Promise<Buffer> {
+  if (size < 0 || size > maxExtendedHeaderBytes)
+    throw new WireError('tar.extra', offset, `${size} bytes of names and attributes for one member; at most ${maxExtendedHeaderBytes} are read`);
   const bytes = await blocks.exactly(padded(size));
   return bytes.subarray(0, size);
 }
 
-function addExtra(extra: Extra, globals: Map<string, string>, flag: string, bytes: Buffer, offset: number): Extra {
+function addExtra(extra: ExtendedHeader, globals: Map<string, string>, flag: string, bytes: Buffer, offset: number): ExtendedHeader {
   if (flag === 'L') return { ...extra, path: cString(bytes) };
   if (flag === 'K') return { ...extra, target: cString(bytes) };
   const records = paxRecords(bytes, offset);
   if (flag !== 'g') return { ...extra, records };
   for (const [key, value] of records) globals.set(key, value);
-  if ([...globals].reduce((sum, [key, value]) => sum + key.length + value.length, 0) > extraMax) {
-    throw new WireError('tar.extra', offset, `more than ${extraMax} bytes of global pax records`);
+  if ([...globals].reduce((sum, [key, value]) => sum + key.length + value.length, 0) > maxExtendedHeaderBytes) {
+    throw new WireError('tar.extra', offset, `more than ${maxExtendedHeaderBytes} bytes of global pax records`);
   }
   return extra;
 }
 
-function readMember(header: Buffer, flag: string, { records, path, target }: Extra, offset: number): TarMember {
+function readMember(header: Buffer, flag: string, { records, path, target }: ExtendedHeader, offset: number): TarMember {
   const name = records.get('path') || (path ?? headerPath(header));
   // In archives of V7, a directory is a file whose name ends with a slash.
   const kind = kinds.get(flag) === 'file' && name.endsWith('/') ? 'directory' : kinds.get(flag);
@@ -177,27 +174,27 @@ function readMember(header: Buffer, flag: string, { records, path, target }: Ext
 }
 
 function owner(text: string | undefined, header: Buffer, at: number, offset: number): number {
-  const id = text === undefined ? numeric(header, at, 8, offset) : wholeNumber(text, offset);
-  if (id < 0 || id > 0xffff_ffff) throw new WireError('tar.number', offset, `${id} is no user or group`);
+  const id = text === undefined ? numeric(header, at, 8, offset) : paxNumber(text, offset);
+  if (id < 0 || id > 0xffff_ffff) throw new WireError('tar.number', offset, `${id} is not a valid uid or gid`);
   return id;
 }
 
-/** Returns the path in a header. GNU's magic is `ustar  `, and GNU has times where POSIX has the beginning of long names. */
+/** GNU headers (magic `ustar `) store times where POSIX has the path prefix. */
 function headerPath(header: Buffer): string {
   const name = cString(header.subarray(0, 100));
   const prefix = header.toString('latin1', 257, 263) === 'ustar\0' ? cString(header.subarray(345, 500)) : '';
   return prefix === '' ? name : `${prefix}/${name}`;
 }
 
-/** Checks the sum of all bytes, with blanks in place of the sum itself. Some old programs added signed bytes. */
-function checkSum(header: Buffer, offset: number): void {
+/** The checksum field counts as spaces. Some old programs summed signed bytes. */
+function verifyChecksum(header: Buffer, offset: number): void {
   let sum = 8 * 0x20;
   let signed = sum;
-  for (let at = 0; at < block; at += 1) {
+  for (let at = 0; at < blockBytes; at += 1) {
     if (at >= 148 && at < 156) continue;
     sum += header.readUInt8(at);
     signed += header.readInt8(at);
   }
-  const said = numeric(header, 148, 8, offset);
-  if (said !== sum && said !== signed) throw new WireError('tar.checksum', offset, 'a header with a wrong checksum');
+  const recorded = numeric(header, 148, 8, offset);
+  if (recorded !== sum && recorded !== signed) throw new WireError('tar.checksum', offset, 'a header with a wrong checksum');
 }

@@ -1,16 +1,14 @@
-// Reads where the stored pieces of a sparse file in a tar belong (GNU tar manual, "Storing Sparse Files").
-// GNU has an old format, and the pax formats 0.0, 0.1 and 1.0.
+// Reads sparse file maps in the old GNU format and pax formats 0.0, 0.1 and 1.0 (GNU tar manual, "Storing Sparse Files").
 import { WireError } from '../../base/errors.ts';
-import { type Blocks, block, numeric, type Segment, wholeNumber } from './tar-fields.ts';
+import { type BlockReader, blockBytes, numeric, type Segment, paxNumber } from './tar-fields.ts';
 
-/** Place and length of a stored piece in the file. */
-type Piece = readonly [at: number, length: number];
+type Extent = readonly [at: number, length: number];
 
-/** Most pieces of a file: a file with more is a data base, not part of a root. */
-const piecesMax = 1 << 16;
+/** A file with more is a database, which does not belong in a root image. */
+const maxExtents = 1 << 16;
 
 /** Returns the map of a member from its pax records; undefined for a member that is not sparse. Throws `tar.sparse`. */
-export function sparseMap(records: ReadonlyMap<string, string>, offset: number): readonly Piece[] | 'in the data' | undefined {
+export function sparseMap(records: ReadonlyMap<string, string>, offset: number): readonly Extent[] | 'in the data' | undefined {
   const version = [records.get('GNU.sparse.major'), records.get('GNU.sparse.minor')].join('.');
   if (version === '1.0') return 'in the data';
   const map = records.get('GNU.sparse.map');
@@ -20,58 +18,58 @@ export function sparseMap(records: ReadonlyMap<string, string>, offset: number):
   return inPairs(map === '' ? [] : map.split(','), offset);
 }
 
-function inPairs(numbers: readonly string[], offset: number): readonly Piece[] {
-  if (numbers.length % 2 !== 0 || numbers.length > 2 * piecesMax)
+function inPairs(numbers: readonly string[], offset: number): readonly Extent[] {
+  if (numbers.length % 2 !== 0 || numbers.length > 2 * maxExtents)
     throw new WireError('tar.sparse', offset, `a map of a sparse file with ${numbers.length} numbers`);
-  return Array.from({ length: numbers.length / 2 }, (_, pair) => [wholeNumber(numbers[2 * pair], offset), wholeNumber(numbers[2 * pair + 1], offset)]);
+  return Array.from({ length: numbers.length / 2 }, (_, pair) => [paxNumber(numbers[2 * pair], offset), paxNumber(numbers[2 * pair + 1], offset)]);
 }
 
-/** Reads the map in GNU's old header and the blocks after it, or, without a header, at the start of the data, where format 1.0 has it. */
-export async function readSegments(blocks: Blocks, header: Buffer | undefined, offset: number): Promise<readonly Piece[]> {
+/** Reads an old GNU map from `header` and its extension blocks or, without `header`, a format 1.0 map from the data. */
+export async function readSegments(blocks: BlockReader, header: Buffer | undefined, offset: number): Promise<readonly Extent[]> {
   return header === undefined ? readLines(blocks, offset) : readOld(blocks, header, offset);
 }
 
-async function readOld(blocks: Blocks, header: Buffer, offset: number): Promise<readonly Piece[]> {
-  const pieces: Piece[] = [];
+async function readOld(blocks: BlockReader, header: Buffer, offset: number): Promise<readonly Extent[]> {
+  const extents: Extent[] = [];
   const take = (from: Buffer, start: number, count: number): void => {
     for (let index = 0; index < count; index += 1) {
       const at = start + index * 24;
       if (from[at] === 0) return; // this entry is not used
-      pieces.push([numeric(from, at, 12, offset), numeric(from, at + 12, 12, offset)]);
+      extents.push([numeric(from, at, 12, offset), numeric(from, at + 12, 12, offset)]);
     }
   };
   take(header, 386, 4);
   for (let more = header[482] !== 0; more; ) {
-    const next = await blocks.exactly(block);
+    const next = await blocks.exactly(blockBytes);
     take(next, 0, 21);
     more = next[504] !== 0;
-    if (pieces.length > piecesMax) throw new WireError('tar.sparse', offset, `a sparse file of more than ${piecesMax} pieces`);
+    if (extents.length > maxExtents) throw new WireError('tar.sparse', offset, `a sparse file of more than ${maxExtents} pieces`);
   }
-  return pieces;
+  return extents;
 }
 
-/** Characters of a line: a number of 53 bits. */
-const lineMax = 17;
+/** Enough for a 53-bit number. */
+const maxLineLength = 17;
 
-/** Reads a count and that many pairs, one decimal number a line, filled up to a block. */
-async function readLines(blocks: Blocks, offset: number): Promise<readonly Piece[]> {
-  const first = await blocks.exactly(block);
-  const count = wholeNumber(first.toString('latin1', 0, lineMax).split('\n')[0], offset);
-  if (count > piecesMax) throw new WireError('tar.sparse', offset, `a sparse file of ${count} pieces; at most ${piecesMax} are read`);
+/** Reads a count and that many pairs, one decimal per line, padded to a block. */
+async function readLines(blocks: BlockReader, offset: number): Promise<readonly Extent[]> {
+  const first = await blocks.exactly(blockBytes);
+  const count = paxNumber(first.toString('latin1', 0, maxLineLength).split('\n')[0], offset);
+  if (count > maxExtents) throw new WireError('tar.sparse', offset, `a sparse file of ${count} pieces; at most ${maxExtents} are read`);
   const parts = [first];
   const lines = (bytes: Buffer): number => bytes.reduce((sum, byte) => sum + (byte === 0x0a ? 1 : 0), 0);
   const wanted = 1 + 2 * count;
   for (let have = lines(first); have < wanted; ) {
-    if (parts.length * block > (wanted + 1) * lineMax + block) throw new WireError('tar.sparse', offset, 'a sparse file with a map of too many digits');
-    const next = await blocks.exactly(block);
+    if (parts.length * blockBytes > (wanted + 1) * maxLineLength + blockBytes) throw new WireError('tar.sparse', offset, 'a sparse file with a map of too many digits');
+    const next = await blocks.exactly(blockBytes);
     have += lines(next);
     parts.push(next);
   }
   return inPairs(Buffer.concat(parts).toString('latin1').split('\n').slice(1, wanted), offset);
 }
 
-/** Returns the whole file as segments. Throws `tar.sparse` for pieces that overlap, lie outside of the file, or do not add up to the stored bytes. */
-export function sparsePieces(map: readonly Piece[] | undefined, size: number, stored: number, offset: number): readonly Segment[] {
+/** Throws `tar.sparse` if extents overlap, exceed the file or do not sum to the stored size. */
+export function sparseSegments(map: readonly Extent[] | undefined, size: number, stored: number, offset: number): readonly Segment[] {
   if (map === undefined) return [{ hole: 0, length: stored }];
   let at = 0;
   let sum = 0;

@@ -22,21 +22,18 @@ export interface TarEntry {
 const typeFlags: Readonly<Record<TarEntry['kind'], string>> = { file: '0', link: '1', symlink: '2', character: '3', block: '4', directory: '5', fifo: '6' };
 
 const block = 512;
-/** Characters that the header's field for a name holds. */
-const nameMax = 100;
+/** Size of the header's name field. */
+const maxNameLength = 100;
 
 /** The end of an archive: two blocks of zeros. */
 export const tarEnd: Buffer = Buffer.alloc(2 * block);
 
-/** Returns the bytes that fill up a file of this size to the next record. */
+/** Returns padding up to the next block. */
 export function tarPadding(size: number): Buffer {
   return Buffer.alloc(-size & (block - 1));
 }
 
-/**
- * Returns everything of an entry before its bytes. Long names are written as GNU does, because busybox reads those alone, and attributes as pax records, as
- * star(1) names them.
- */
+/** Returns an entry's headers. Long names use the GNU format, the only one busybox reads; attributes use star(1)'s pax records. */
 export function tarHead(entry: TarEntry): Buffer {
   const { path, target = '', attributes } = entry;
   const parts: Buffer[] = [];
@@ -44,8 +41,8 @@ export function tarHead(entry: TarEntry): Buffer {
     const records = [...attributes].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, value]) => paxRecord(`SCHILY.xattr.${name}`, value));
     parts.push(extra('x', '././@PaxHeader', Buffer.concat(records)));
   }
-  if (target.length > nameMax) parts.push(extra('K', '././@LongLink', Buffer.from(`${target}\0`, 'latin1')));
-  if (path.length > nameMax) parts.push(extra('L', '././@LongLink', Buffer.from(`${path}\0`, 'latin1')));
+  if (target.length > maxNameLength) parts.push(extra('K', '././@LongLink', Buffer.from(`${target}\0`, 'latin1')));
+  if (path.length > maxNameLength) parts.push(extra('L', '././@LongLink', Buffer.from(`${path}\0`, 'latin1')));
   parts.push(header(entry, typeFlags[entry.kind], path, target));
   return Buffer.concat(parts);
 }
@@ -57,7 +54,7 @@ function extra(flag: string, path: string, data: Buffer): Buffer {
 
 function header(entry: Pick<TarEntry, 'mode' | 'uid' | 'gid' | 'mtime' | 'size' | 'device'>, flag: string, path: string, target: string): Buffer {
   const bytes = Buffer.alloc(block);
-  bytes.write(path.slice(0, nameMax), 0, 'latin1');
+  bytes.write(path.slice(0, maxNameLength), 0, 'latin1');
   writeNumber(bytes, 100, 8, entry.mode);
   writeNumber(bytes, 108, 8, entry.uid);
   writeNumber(bytes, 116, 8, entry.gid);
@@ -65,7 +62,7 @@ function header(entry: Pick<TarEntry, 'mode' | 'uid' | 'gid' | 'mtime' | 'size' 
   writeNumber(bytes, 136, 12, Math.max(0, entry.mtime));
   bytes.write('        ', 148, 'latin1');
   bytes.write(flag, 156, 'latin1');
-  bytes.write(target.slice(0, nameMax), 157, 'latin1');
+  bytes.write(target.slice(0, maxNameLength), 157, 'latin1');
   bytes.write('ustar\x0000', 257, 'latin1');
   writeNumber(bytes, 329, 8, entry.device?.major ?? 0);
   writeNumber(bytes, 337, 8, entry.device?.minor ?? 0);
@@ -74,7 +71,7 @@ function header(entry: Pick<TarEntry, 'mode' | 'uid' | 'gid' | 'mtime' | 'size' 
   return bytes;
 }
 
-/** Writes octal digits, or a number with more digits than fit as GNU does, big-endian behind 0x80: uids above 2,097,151, files of 8 GiB. */
+/** Writes octal, or GNU base-256 if that does not fit: uids above 2,097,151, files from 8 GiB. */
 function writeNumber(bytes: Buffer, at: number, length: number, value: number): void {
   const digits = value.toString(8);
   if (digits.length < length) {

@@ -1,9 +1,9 @@
-// Turns the two complaints of apt that people meet most in a build into a sentence: a package that does not exist, and a mirror that cannot be reached.
+// Explains the two most common apt failures: an unknown package and an unreachable mirror.
 import { FarmError } from '../../base/errors.ts';
 
-/** Returns the error for mmdebstrap's last lines, or undefined if they tell of something else. */
+/** Returns undefined if mmdebstrap's output matches neither. */
 export function aptFailure(lines: readonly string[], suite: string): FarmError | undefined {
-  const found = (form: RegExp) => lines.flatMap((line) => form.exec(line)?.slice(1).join(': ') ?? []);
+  const found = (pattern: RegExp) => lines.flatMap((line) => pattern.exec(line)?.slice(1).join(': ') ?? []);
   const unknown = [...found(/^E: Unable to locate package (\S+)/), ...found(/^E: Package '(\S+)' has no installation candidate/)];
   if (unknown.length > 0) {
     const hint = 'correct the name under packages: in the recipe; apt-cache search WORD finds packages, and those that are not free need components:';

@@ -5,7 +5,7 @@ import { existsSync, readdirSync, readFileSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
+import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
 import { shellProgram } from '../../base/shell.ts';
 import checkKernel from '../../helpers/image-check-kernel.sh' with { type: 'text' };
@@ -13,38 +13,29 @@ import mergeUsr from '../../helpers/image-merge-usr.sh' with { type: 'text' };
 import unpackKernel from '../../helpers/image-unpack-kernel.sh' with { type: 'text' };
 import { noSuchKernel } from '../boot/kernel-packages.ts';
 import { loaderPackages } from '../boot/loader-packages.ts';
-import { isSystemError, saysNoRoom } from '../failure.ts';
+import { isSystemError, isDiskFullMessage } from '../failure.ts';
 import { distributions, hostMirror, sourceLines } from '../mirror.ts';
 import type { Recipe } from '../recipe.ts';
 import { aptFailure } from './apt-failure.ts';
 import { localeArguments } from './locale-arguments.ts';
 
-/**
- * Directory in the tar for files that belong beside the root: `kernel/`, `busybox/`, and each loader's package, as dpkg-deb unpacks them, and the list
- * `packages`.
- */
-export const asideName = '.farm-build';
+/** Directory in the tar for files that are not part of the root: the unpacked `kernel/`, `busybox/` and loader packages, and the `packages` list. */
+export const stagingDirectoryName = '.farm-build';
 
-/** Beginning of a line with the names of kernels, among the complaints of the hooks. */
+/** Prefix of the stderr line in which the hook lists the available kernels. */
 const kernelsMark = 'farm-kernels:';
 
-/** Lines of mmdebstrap about itself, not about the progress. */
+/** mmdebstrap output that does not indicate progress. */
 const uninteresting = /tempdir|signed-by|chosen format|chroot architecture|running --customize-hook|^(done|success)/;
 
 interface BootstrapOptions {
-  /**
-   * Parent of mmdebstrap's own directory, which takes as much room as the root. In a user namespace mmdebstrap uses the system's directory instead, because
-   * its files belong to other users there.
-   */
+  /** mmdebstrap's TMPDIR; needs as much space as the root. Not used in a user namespace, where the files belong to other uids. */
   readonly temporaryDirectory: string;
   readonly onProgress: (detail: string) => void;
   readonly signal: AbortSignal;
 }
 
-/**
- * Starts mmdebstrap and hands its tar to `consume`. Throws `FarmError` `image.privilege`, `program.missing`, `program.failed`. When this throws, or `signal`
- * aborts, mmdebstrap has ended.
- */
+/** Runs mmdebstrap and passes its tar to `consume`. Waits for it to exit, even on error or abort. Throws `FarmError` `image.privilege`, `program.missing`, `program.failed`. */
 export async function bootstrap<T>(recipe: Recipe, options: BootstrapOptions, consume: (tar: Readable) => Promise<T>): Promise<T> {
   await run('mmdebstrap', ['--version'], { signal: options.signal });
   if (recipe.base === 'busybox') await run('depmod', ['--version'], { signal: options.signal }); // part of kmod, which a root of busybox does not have
@@ -52,44 +43,43 @@ export async function bootstrap<T>(recipe: Recipe, options: BootstrapOptions, co
   const args = bootstrapArguments(recipe, mode);
   const temporary = mode === 'root' ? { TMPDIR: options.temporaryDirectory } : {};
   options.signal.throwIfAborted();
-  // As root, mmdebstrap mounts the server's /dev/shm, /sys and more below its directory, and leaves them there when it is interrupted: namespaces of its own
-  // end with it. In a user namespace it has those anyway. `detached`, because mmdebstrap sends SIGHUP to its whole group when it fails.
+  // As root, an interrupted mmdebstrap leaks mounts of /dev/shm, /sys and others, so give it private namespaces (unshare mode already has them). `detached`, because on failure it sends SIGHUP to its process group.
   const command = mode === 'root' ? ['unshare', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc', 'mmdebstrap'] : ['mmdebstrap'];
   const child = spawn(command[0] ?? '', [...command.slice(1), ...args], {
     env: { ...process.env, ...temporary, SOURCE_DATE_EPOCH: String(recipe.epoch), LC_ALL: 'C.UTF-8' },
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
   });
-  // SIGKILL ends mmdebstrap where everything that it would clean up is in our directory; elsewhere SIGTERM does, like Ctrl-C in a terminal.
+  // SIGKILL is safe when all its files are in our directory; otherwise let it clean up.
   const stop = (): void => {
     if (child.pid !== undefined && child.exitCode === null && child.signalCode === null) process.kill(-child.pid, mode === 'root' ? 'SIGKILL' : 'SIGTERM');
   };
   options.signal.addEventListener('abort', stop, { once: true });
-  const complaints: string[] = [];
+  const stderrLines: string[] = [];
   let partial = '';
   let isFull = false;
-  let heard = performance.now();
-  const looks = setInterval(() => {
-    if (performance.now() - heard < silent || hasRoom(mode === 'root' ? options.temporaryDirectory : tmpdir())) return;
+  let lastOutputAt = performance.now();
+  const diskCheckTimer = setInterval(() => {
+    if (performance.now() - lastOutputAt < maxSilenceMs || hasFreeSpace(mode === 'root' ? options.temporaryDirectory : tmpdir())) return;
     isFull = true;
     stop();
-  }, lookEvery);
+  }, diskCheckIntervalMs);
   child.stderr.setEncoding('utf8').on('data', (chunk: string) => {
-    heard = performance.now();
+    lastOutputAt = performance.now();
     const lines = (partial + chunk).split(/[\r\n]+/);
     partial = lines.pop() ?? '';
     for (const line of lines) {
       const note = /^I: (.*)/.exec(line)?.[1];
-      isFull ||= saysNoRoom(line); // this line comes long before the last ones
-      if (note === undefined) complaints.push(line);
+      isFull ||= isDiskFullMessage(line); // appears long before the lines we retain
+      if (note === undefined) stderrLines.push(line);
       else if (!uninteresting.test(note)) options.onProgress(note);
     }
-    complaints.splice(0, Math.max(0, complaints.length - quotedLines));
+    stderrLines.splice(0, Math.max(0, stderrLines.length - quotedLines));
   });
   const ended = new Promise<string>((resolve, reject) => {
     child.once('error', reject);
     child.once('close', (code, signal) => {
-      clearInterval(looks);
+      clearInterval(diskCheckTimer);
       options.signal.removeEventListener('abort', stop);
       resolve(signal ?? String(code));
     });
@@ -99,37 +89,32 @@ export async function bootstrap<T>(recipe: Recipe, options: BootstrapOptions, co
   const [result, status] = await Promise.allSettled([consumed, ended]);
   options.signal.throwIfAborted();
   if (status.status === 'rejected') throw status.reason;
-  // A wrong tar is a consequence if mmdebstrap failed first, and the cause if its pipe was closed.
+  // A malformed tar may only be a symptom of mmdebstrap failing, but our own errors are the cause.
   if (result.status === 'rejected' && (result.reason instanceof FarmError || isSystemError(result.reason))) throw result.reason;
-  if (status.value !== '0') throw failure(recipe, args, status.value, isFull ? [...complaints, 'No space left on device'] : complaints);
+  if (status.value !== '0') throw failure(recipe, args, status.value, isFull ? [...stderrLines, 'No space left on device'] : stderrLines);
   if (result.status === 'rejected') throw result.reason;
   return result.value;
 }
 
-/** Returns the error for an mmdebstrap that has ended with `status`. */
-function failure(recipe: Recipe, args: readonly string[], status: string, complaints: readonly string[]): FarmError {
-  const kernels = complaints.find((line) => line.startsWith(kernelsMark))?.slice(kernelsMark.length);
+function failure(recipe: Recipe, args: readonly string[], status: string, stderrLines: readonly string[]): FarmError {
+  const kernels = stderrLines.find((line) => line.startsWith(kernelsMark))?.slice(kernelsMark.length);
   if (kernels !== undefined) return noSuchKernel(recipe.suite, recipe.kernel, kernels.trim().split(' '));
-  const known = complaints.some(saysNoRoom) ? undefined : aptFailure(complaints, recipe.suite);
+  const known = stderrLines.some(isDiskFullMessage) ? undefined : aptFailure(stderrLines, recipe.suite);
   const call = args.filter((arg) => !arg.includes('\n')).join(' ');
-  return known ?? new FarmError('program.failed', `mmdebstrap ended with ${status}:\n  ${complaints.join('\n  ')}`, `the call was: mmdebstrap ${call}`);
+  return known ?? new FarmError('program.failed', `mmdebstrap exited with ${status}:\n  ${stderrLines.join('\n  ')}`, `the call was: mmdebstrap ${call}`);
 }
 
-/**
- * Time without output after which the disk is checked, in milliseconds: with no room for its lists, apt-get 2.6 and its methods may wait for each other for
- * ever.
- */
-const silent = 15_000;
-const lookEvery = 5000;
-/** Bytes below which there is no room for any package. */
-const roomLeast = 2 ** 20;
+/** Check the disk after this long without output: apt-get 2.6 can deadlock with its methods when it is full. */
+const maxSilenceMs = 15_000;
+const diskCheckIntervalMs = 5000;
+const minFreeBytes = 2 ** 20;
 
-function hasRoom(directory: string): boolean {
+function hasFreeSpace(directory: string): boolean {
   const { bavail, bsize } = statfsSync(directory);
-  return bavail * bsize >= roomLeast;
+  return bavail * bsize >= minFreeBytes;
 }
 
-/** Lines of mmdebstrap's complaints that are quoted when it fails. */
+/** Trailing stderr lines quoted on failure. */
 const quotedLines = 8;
 
 function bootstrapArguments(recipe: Recipe, mode: 'root' | 'unshare'): string[] {
@@ -144,23 +129,20 @@ function bootstrapArguments(recipe: Recipe, mode: 'root' | 'unshare'): string[] 
     `--keyring=${keyringOf(recipe)}`,
     ...(recipe.packages.length === 0 ? [] : [`--include=${recipe.packages.join(',')}`]),
     '--aptopt=APT::Install-Recommends "false"',
-    '--dpkgopt=force-unsafe-io', // an interrupted build leaves nothing behind, so dpkg need not wait for the disk after each file
+    '--dpkgopt=force-unsafe-io', // interrupted builds are discarded, so dpkg need not sync
     ...recipe.exclude.map((pattern) => `--dpkgopt=path-exclude=${pattern}`),
     ...localeArguments(recipe),
     ...(base === 'busybox' ? [`--setup-hook=${shellProgram(mergeUsr)}`] : []),
     `--extract-hook=${shellProgram(checkKernel, { kernel, marker: kernelsMark })}`,
     // mmdebstrap runs no customize hooks if nothing is installed.
-    `--${base === 'busybox' ? 'extract' : 'customize'}-hook=${shellProgram(unpackKernel, { kernel, base, loaders, aside_name: asideName })}`,
+    `--${base === 'busybox' ? 'extract' : 'customize'}-hook=${shellProgram(unpackKernel, { kernel, base, loaders, aside_name: stagingDirectoryName })}`,
     suite,
     '-',
     ...sourceLines(distribution, suite, mirror, recipe.components, recipe.security),
   ];
 }
 
-/**
- * Returns the file with the keys of the distribution. Throws `image.keyring` if it is missing: apt would say about every index that its signature cannot be
- * verified.
- */
+/** Returns the keyring path. Throws `image.keyring` if it is missing, which is clearer than apt's signature errors. */
 function keyringOf(recipe: Recipe): string {
   const { keyring, keyringPackage } = distributions[recipe.distribution];
   const path = recipe.keyring ?? keyring;
@@ -192,7 +174,7 @@ export function hostSources(): string[] {
   return [read('/etc/apt/sources.list'), ...names.sort().map((name) => read(join('/etc/apt/sources.list.d', name)))];
 }
 
-/** Chooses how scripts of packages get root: as root in a chroot, else in a user namespace, if this user may make one with more than one id. */
+/** Package scripts need root: either real root in a chroot, or a user namespace with subordinate ids. */
 async function chooseMode(): Promise<'root' | 'unshare'> {
   if (process.geteuid?.() === 0) return 'root';
   try {
@@ -201,7 +183,7 @@ async function chooseMode(): Promise<'root' | 'unshare'> {
   } catch (error) {
     throw new FarmError(
       'image.privilege',
-      `an image is built by root or in a user namespace, and this user can make none (${sentence(error)})`,
+      `building an image requires root or a user namespace, which this user cannot create (${errorMessage(error)})`,
       'run it with sudo; or apt-get install uidmap, and give the user a range of ids in /etc/subuid and /etc/subgid (subuid(5))',
       error,
     );

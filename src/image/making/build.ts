@@ -1,14 +1,13 @@
-// Builds a node image from a recipe and publishes it as a new version.
-// An image has the root with its manifest, the root packed in one file, kernel, initramfs and boot loaders.
+// Builds a node image from a recipe and publishes it as a new version: root, manifest, squashfs, kernel, initramfs and boot loaders.
 import type { KeyObject } from 'node:crypto';
 import { chmodSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
-import { addBusyboxRoot, isLeftOut } from '../boot/busybox.ts';
+import { addBusyboxRoot, isExcludedFromBusyboxRoot } from '../boot/busybox.ts';
 import { buildInitramfs, kernelRelease } from '../boot/initramfs.ts';
-import { placeLoaders, placeNetBootImage } from '../boot/loader-packages.ts';
-import { type BuiltImage, squashfsFile } from '../built.ts';
-import { inOtherWords } from '../failure.ts';
+import { installLoaders, writeNetBootImage } from '../boot/loader-packages.ts';
+import { type BuiltImage, squashfsFile } from '../manifest.ts';
+import { translateImageError } from '../failure.ts';
 import { formatMtree } from '../formats/mtree.ts';
 import type { OnProgress } from '../progress.ts';
 import { openBuildDirectory, removeTree } from '../publish.ts';
@@ -17,22 +16,22 @@ import { RootWriter } from '../root/root-writer.ts';
 import { packSquashfs, requireSquashTools } from '../root/squash.ts';
 import { unpack } from '../root/unpack-root.ts';
 import { publicModulus } from '../sign.ts';
-import { asideName, bootstrap } from './bootstrap.ts';
-import { seal } from './seal.ts';
-import { type AgentProgram, makeSnapshot } from './snapshot.ts';
+import { stagingDirectoryName, bootstrap } from './bootstrap.ts';
+import { finalizeImage } from './finalize.ts';
+import { type AgentProgram, buildAgentSnapshot } from './snapshot.ts';
 
 export interface BuildOptions {
   /** Directory of all images: `images/` in the farm's directory. */
   readonly imagesDirectory: string;
-  /** Name of one of farm's recipes, or the path of another. */
+  /** Name of a built-in recipe, or a path. */
   readonly recipe: string;
   /** Kernel package in place of the recipe's. */
   readonly kernel?: string | undefined;
-  /** Adds to the recipe what the farm needs beside it, such as the packages of its batch queue. */
+  /** Extends the recipe, e.g. with the batch queue's packages. */
   readonly complete?: (recipe: Recipe) => Recipe;
-  /** The farm's image key. With it, everything that nodes load is signed, and the initramfs takes nothing that is not. */
+  /** If set, everything that nodes load is signed and the initramfs enforces it. */
   readonly signingKey?: KeyObject | undefined;
-  /** The node agent, of which a startup snapshot is made. Default: none is made. */
+  /** If set, a startup snapshot of the agent is built. */
   readonly agent?: AgentProgram;
   readonly onProgress: OnProgress;
   readonly signal: AbortSignal;
@@ -43,11 +42,7 @@ const steps = ['[1/5] Install packages', '[2/5] Unpack the root', '[3/5] Pack th
 /** Files that mmdebstrap copies from the build host; a node gets its own from the overlays. */
 const hostFiles: ReadonlySet<string> = new Set(['etc/hostname', 'etc/resolv.conf']);
 
-/**
- * Builds the image and makes it current. Throws `FarmError` (`recipe.*`, `image.*`, `program.*`, `initramfs.entry`) or the signal's reason; the image that
- * was current stays then, and the unfinished one is removed, by this call or, after a SIGKILL, by the next build. `lacksSnapshot` is the reason why there is no
- * startup snapshot of the agent.
- */
+/** Builds the image and makes it current. Throws `FarmError` (`recipe.*`, `image.*`, `program.*`, `initramfs.entry`) or the abort reason, leaving the current image unchanged. A partial build is removed, after SIGKILL by the next build. `lacksSnapshot` says why the agent snapshot is missing. */
 export async function buildImage(options: BuildOptions): Promise<BuiltImage & { readonly lacksSnapshot: string | undefined }> {
   const written = withKernel(loadRecipe(options.recipe), options.kernel);
   const recipe = options.complete?.(written) ?? written;
@@ -71,7 +66,7 @@ export async function buildImage(options: BuildOptions): Promise<BuiltImage & { 
     onProgress(steps[3]);
     const boot = await makeBootFiles(recipe, options.signingKey, building, aside, (detail) => onProgress(steps[3], detail), options.signal);
     removeTree(aside);
-    const lacksSnapshot = options.agent === undefined ? undefined : await makeSnapshot(building, options.agent, options.signal);
+    const lacksSnapshot = options.agent === undefined ? undefined : await buildAgentSnapshot(building, options.agent, options.signal);
     onProgress(steps[4]);
     const about = {
       name: recipe.name,
@@ -84,18 +79,18 @@ export async function buildImage(options: BuildOptions): Promise<BuiltImage & { 
       bootPackages: boot.packages,
       lostAttributes,
     };
-    return { ...(await seal(building, imageDirectory, about, options.signingKey, options.signal)), lacksSnapshot };
+    return { ...(await finalizeImage(building, imageDirectory, about, options.signingKey, options.signal)), lacksSnapshot };
   } catch (error) {
     removeTree(building);
-    throw inOtherWords(error, imageDirectory);
+    throw translateImageError(error, imageDirectory);
   }
 }
 
-/** Fills root/ and root.mtree. `aside` is the directory with the files that belong beside the root. */
+/** Populates root/ and root.mtree. `aside` is the staging directory for boot files. */
 async function makeRoot(recipe: Recipe, building: string, onProgress: OnProgress, signal: AbortSignal) {
   const aside = join(building, 'aside');
   const root = new RootWriter(join(building, 'root'));
-  const apart = new RootWriter(aside);
+  const stagingWriter = new RootWriter(aside);
   const temporaryDirectory = join(building, 'tmp');
   mkdirSync(temporaryDirectory);
   const { attributes, lost: lostAttributes } = await bootstrap(
@@ -105,24 +100,24 @@ async function makeRoot(recipe: Recipe, building: string, onProgress: OnProgress
       unpack(tar, {
         route: (path) => {
           if (hostFiles.has(path)) return undefined;
-          if (path === asideName) return { writer: apart, path: '.' };
-          if (path.startsWith(`${asideName}/`)) return { writer: apart, path: path.slice(asideName.length + 1) };
+          if (path === stagingDirectoryName) return { writer: stagingWriter, path: '.' };
+          if (path.startsWith(`${stagingDirectoryName}/`)) return { writer: stagingWriter, path: path.slice(stagingDirectoryName.length + 1) };
           if (recipe.base === 'packages') return { writer: root, path };
-          if (/^usr\/lib\/modules(\/|$)/.test(path)) return { writer: apart, path: path.slice('usr/lib/'.length) };
-          return isLeftOut(path) ? undefined : { writer: root, path };
+          if (/^usr\/lib\/modules(\/|$)/.test(path)) return { writer: stagingWriter, path: path.slice('usr/lib/'.length) };
+          return isExcludedFromBusyboxRoot(path) ? undefined : { writer: root, path };
         },
-        // Every hundredth path is reported, which is about ten times a second.
-        onEntry: (count) => count % 100 === 0 && onProgress(steps[1], `${count} paths, ${Math.round((root.bytes + apart.bytes) / 1e6)} MB`),
+        // About ten updates a second.
+        onEntry: (count) => count % 100 === 0 && onProgress(steps[1], `${count} paths, ${Math.round((root.bytes + stagingWriter.bytes) / 1e6)} MB`),
       }),
   );
   removeTree(temporaryDirectory);
   if (recipe.base === 'busybox')
     await addBusyboxRoot(root, busyboxIn(aside), join(aside, 'busybox/usr/share/doc/busybox-static/copyright'), recipe.epoch, signal);
   await addRecipeFiles(recipe, root);
-  apart.finish();
+  stagingWriter.finish();
   const entries = root.finish();
   writeFileSync(join(building, 'root.mtree'), formatMtree(entries));
-  // A file of the recipe has none of the attributes of the file that it replaces.
+  // Recipe files do not inherit the attributes of files they replace.
   const added = new Set(recipe.files.map(({ path }) => path));
   const kept = new Map([...attributes].filter(([path]) => !added.has(path)));
   return { aside, entries, attributes: kept, lostAttributes, bytes: root.bytes };
@@ -166,8 +161,8 @@ async function makeBootFiles(
     signal,
   });
   writeFileSync(join(building, 'initramfs'), bytes);
-  placeLoaders(building, aside, recipe.distribution);
-  placeNetBootImage(building);
+  installLoaders(building, aside, recipe.distribution);
+  writeNetBootImage(building);
   const lines = readFileSync(join(aside, 'packages'), 'utf8').trim().split('\n');
   const packages = lines.map((line) => line.split(' ')).map(([part = '', name = '', version = '']) => ({ part, name, version }));
   const image = packages.find(({ part, name }) => part === 'kernel' && name.startsWith('linux-image-'));
@@ -194,7 +189,7 @@ function busyboxIn(aside: string): string {
 function withKernel(recipe: Recipe, kernel: string | undefined): Recipe {
   if (kernel === undefined) return recipe;
   if (isPackageName(kernel)) return { ...recipe, kernel };
-  throw new FarmError('recipe.invalid', `${JSON.stringify(kernel)} is no name of a package`, 'name a kernel package, such as linux-image-cloud-amd64');
+  throw new FarmError('recipe.invalid', `${JSON.stringify(kernel)} is not a valid package name`, 'name a kernel package, such as linux-image-cloud-amd64');
 }
 
 /** Returns the version of each package, from dpkg's own record (deb-control(5) paragraphs). */

@@ -1,5 +1,4 @@
-// Runs a command inside a version of an image, in namespaces of its own, on an overlay over root.squashfs.
-// Changed files go to `upper`, and the version itself is never written: kernel Documentation/filesystems/overlayfs.rst.
+// Runs a command in an image version, in private namespaces, on an overlayfs over root.squashfs. Changes go to `upper`; the version is never modified.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
@@ -11,8 +10,8 @@ import enterImage from '../../helpers/image-enter.sh' with { type: 'text' };
 import packImage from '../../helpers/image-pack.sh' with { type: 'text' };
 import { readProgramTar } from '../root/root-source.ts';
 
-/** A place where commands run on one version, one after the other. */
-export interface Inside {
+/** Workspace for running commands on one version, sequentially. */
+export interface ImageChroot {
   readonly image: string;
   /** Path of the version's root.squashfs. */
   readonly squashfs: string;
@@ -22,23 +21,20 @@ export interface Inside {
 
 const namespaces = ['--mount', '--propagation', 'private', '--uts', '--ipc', '--pid', '--fork', '--kill-child'];
 
-/** Arguments of setpriv that end everything inside, with its mounts, when this process is killed. */
-const mortal = ['--pdeathsig', 'KILL'];
+/** setpriv arguments that tear down the chroot and its mounts if this process is killed. */
+const dieWithParentArgs = ['--pdeathsig', 'KILL'];
 
-/**
- * A shell inside takes the terminal, and cannot give it back to a process group outside of its namespace; a shell with job control around it can. Ctrl-C,
- * too, goes to the command then, and not to this process.
- */
-const job = /* sh */ `set -m; setpriv ${mortal.join(' ')} "$@"`;
+/** A shell in the PID namespace cannot return the terminal to a process group outside it, so wrap it in a shell with job control. This also directs Ctrl-C to the command. */
+const jobControlScript = /* sh */ `set -m; setpriv ${dieWithParentArgs.join(' ')} "$@"`;
 
-/** Characters of an error that are kept: a line or two of mount(8). */
-const toldMax = 2000;
+/** A line or two from mount(8). */
+const maxErrorLength = 2000;
 
 /** What image-enter.sh writes once the image is mounted. */
 const enteredMark = 'farm-image-entered';
 
-/** Makes the place in `work`, which must not exist yet. Throws `image.privilege`, `image.no-ram-root`. */
-export function openInside(image: string, versionDirectory: string, work: string): Inside {
+/** Creates the workspace in `work`, which must not exist. Throws `image.privilege`, `image.no-ram-root`. */
+export function openChroot(image: string, versionDirectory: string, work: string): ImageChroot {
   requireRoot();
   const squashfs = join(versionDirectory, 'root.squashfs');
   if (!existsSync(squashfs)) {
@@ -48,7 +44,7 @@ export function openInside(image: string, versionDirectory: string, work: string
       `build the image again: farm image build ${image}`,
     );
   }
-  // Only root may enter: the image's set-id programs are in there while it is mounted.
+  // Root only: the mounted image contains set-id programs.
   mkdirSync(work, { mode: 0o700 });
   for (const layer of ['below', 'upper', 'scratch', 'root']) mkdirSync(join(work, layer));
   return { image, squashfs, work };
@@ -60,30 +56,27 @@ export function requireRoot(): void {
   throw new FarmError('image.privilege', 'only root can mount an image and run commands in it', 'run it with sudo');
 }
 
-/**
- * Runs a command as root of the image, on this process's terminal or streams, with the server's network and nothing else of the server. Returns the command's
- * exit status, or 128 and more for the number of a signal. Throws `image.enter` if the command could not be started, or the signal's reason.
- */
-export async function runInside(inside: Inside, command: readonly string[], signal: AbortSignal): Promise<number> {
+/** Runs a command as root in the image, sharing only stdio and the network with the host. Returns its exit status (128 or more for a signal). Throws `image.enter` if setup fails, or the abort reason. */
+export async function runInChroot(inside: ImageChroot, command: readonly string[], signal: AbortSignal): Promise<number> {
   const script = shellProgram(enterImage, { marker: enteredMark });
   const program = ['unshare', ...namespaces, 'sh', '-c', script, 'farm-image', inside.work, inside.squashfs, inside.image, ...command];
-  const child = spawn('setpriv', [...mortal, ...(process.stdin.isTTY ? ['sh', '-c', job, 'farm-job', ...program] : program)], {
+  const child = spawn('setpriv', [...dieWithParentArgs, ...(process.stdin.isTTY ? ['sh', '-c', jobControlScript, 'farm-job', ...program] : program)], {
     stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
     env: environment(inside.image),
     signal,
     killSignal: 'SIGKILL',
   });
   const ended = once(child, 'close');
-  let told = '';
+  let setupOutput = '';
   child.stdio[3]?.on('data', (chunk: Buffer) => {
-    told = (told + chunk.toString()).slice(-toldMax);
+    setupOutput = (setupOutput + chunk.toString()).slice(-maxErrorLength);
   });
   const [ending] = await Promise.allSettled([ended]);
   signal.throwIfAborted();
   if (ending.status === 'rejected') throw ending.reason;
   const [code, by] = ending.value;
-  if (told.endsWith(`${enteredMark}\n`)) return typeof code === 'number' ? code : 128;
-  const why = told.trim() === '' ? `unshare ended with ${by ?? code}` : told.trim();
+  if (setupOutput.endsWith(`${enteredMark}\n`)) return typeof code === 'number' ? code : 128;
+  const why = setupOutput.trim() === '' ? `unshare exited with ${by ?? code}` : setupOutput.trim();
   throw new FarmError(
     'image.enter',
     `image ${inside.image} cannot be entered: ${why}`,
@@ -91,7 +84,7 @@ export async function runInside(inside: Inside, command: readonly string[], sign
   );
 }
 
-/** Returns the command's environment: nothing of the server's but the type of its terminal. */
+/** A clean environment; only TERM is inherited. */
 function environment(image: string): NodeJS.ProcessEnv {
   return {
     PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
@@ -107,12 +100,12 @@ function environment(image: string): NodeJS.ProcessEnv {
 }
 
 /** Returns true if any file was written. */
-export function hasChanges({ work }: Inside): boolean {
+export function hasChanges({ work }: ImageChroot): boolean {
   return readdirSync(join(work, 'upper')).length > 0;
 }
 
 /** Hands the changed root to `consume`, as a tar in which no time is later than `epoch`. Throws `program.failed`. */
-export async function readChanged<T>(inside: Inside, epoch: number, signal: AbortSignal, consume: (tar: Readable) => Promise<T>): Promise<T> {
+export async function readChangedRoot<T>(inside: ImageChroot, epoch: number, signal: AbortSignal, consume: (tar: Readable) => Promise<T>): Promise<T> {
   const args = [...namespaces, 'sh', '-c', shellProgram(packImage), 'farm-image', inside.work, inside.squashfs, String(epoch)];
   return readProgramTar('unshare', args, inside.image, signal, consume);
 }

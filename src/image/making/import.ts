@@ -1,15 +1,14 @@
-// Makes an image from a root file system that somebody else has made.
-// Kernel and modules are the root's own, or come from another image; the loaders always do.
+// Creates an image from an existing root file system. The kernel is the root's own or another image's; loaders always come from another image.
 import type { KeyObject } from 'node:crypto';
 import { copyFileSync, cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { buildInitramfs } from '../boot/initramfs.ts';
 import { addModules, copyBootFiles, type KernelDonor } from '../boot/kernel-from.ts';
-import { isLoaderPackage, placeNetBootImage } from '../boot/loader-packages.ts';
+import { isLoaderPackage, writeNetBootImage } from '../boot/loader-packages.ts';
 import { chooseKernel, moduleFiles, type RootKernel, releaseInKernel } from '../boot/root-kernel.ts';
-import { type BuiltImage, type ImageManifest, squashfsFile } from '../built.ts';
-import { inOtherWords } from '../failure.ts';
+import { type BuiltImage, type ImageManifest, squashfsFile } from '../manifest.ts';
+import { translateImageError } from '../failure.ts';
 import { formatMtree, type ManifestEntry } from '../formats/mtree.ts';
 import { blobStoreName } from '../oci/blob-store.ts';
 import type { ContainerSource } from '../oci/import-source.ts';
@@ -17,29 +16,29 @@ import { unpackContainer } from '../oci/unpack-container.ts';
 import type { OnProgress } from '../progress.ts';
 import { openBuildDirectory, removeTree } from '../publish.ts';
 import { loadRecipe } from '../recipe.ts';
-import { boundsOf } from '../root/bounds.ts';
+import { createSizeCheck } from '../root/size-limits.ts';
 import type { RootFiles } from '../root/links.ts';
 import { type RootSource, readRoot } from '../root/root-source.ts';
 import { RootWriter } from '../root/root-writer.ts';
 import { packSquashfs, requireSquashTools } from '../root/squash.ts';
-import { requireTop } from '../root/top-of-root.ts';
+import { assertRootAtTop } from '../root/nested-root.ts';
 import { type Unpacked, unpack } from '../root/unpack-root.ts';
 import { publicModulus } from '../sign.ts';
 import { installedPackages } from './build.ts';
-import { hasApt, type Lack, lacking } from './lacks.ts';
-import { seal } from './seal.ts';
-import { type Unkept, unkept, withoutLabelled } from './unkept.ts';
+import { hasApt, type MissingProgram, findMissingPrograms } from './missing-programs.ts';
+import { finalizeImage } from './finalize.ts';
+import { type NfsLimitation, findNfsLimitations, withoutLabelled } from './nfs-limitations.ts';
 
 export interface ImportOptions {
   /** Directory of the image, `images/NAME`. */
   readonly imageDirectory: string;
   readonly name: string;
   readonly source: RootSource | ContainerSource;
-  /** Release of a kernel in the root's /boot, or undefined for the newest one there; or another image that gives its kernel, modules and initramfs. */
+  /** A release in the root's /boot (default: the newest), or an image to copy kernel, modules and initramfs from. */
   readonly kernel: string | undefined | KernelDonor;
-  /** Path of a busybox that needs no library. */
+  /** Path of a statically linked busybox. */
   readonly busybox: string;
-  /** The version of an image that gives its boot loaders, which firmware needs whatever the root is. */
+  /** Image version to copy the boot loaders from. */
   readonly loaders: { readonly directory: string; readonly manifest: ImageManifest };
   readonly signingKey: KeyObject | undefined;
   readonly onProgress: OnProgress;
@@ -47,11 +46,11 @@ export interface ImportOptions {
 }
 
 export interface ImportedImage extends BuiltImage {
-  /** Programs that the root needs on a node and does not have. */
-  readonly lacks: readonly Lack[];
+  /** Required programs missing from the root. */
+  readonly lacks: readonly MissingProgram[];
   /** True if apt-get in the root could install them. */
   readonly hasApt: boolean;
-  readonly unkept: readonly Unkept[];
+  readonly unkept: readonly NfsLimitation[];
 }
 
 /** Builds the image and makes it current. Throws `FarmError` (`image.*`, `program.*`) or the signal's reason; the image that was current stays then. */
@@ -71,7 +70,7 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
     const files = new Map(entries.map((entry) => [entry.path, entry]));
     writeFileSync(join(building, 'root.mtree'), formatMtree(entries));
     const kernelIn = (wanted: string | undefined): RootKernel => chooseKernel(files, wanted, (path) => releaseInKernel(join(rootDirectory, path)));
-    if (typeof kernel !== 'object') kernelIn(kernel); // throws before the long work
+    if (typeof kernel !== 'object') kernelIn(kernel); // fail early
     onProgress('[2/4] Pack the root');
     const epoch = entries.reduce((latest, { mtime }) => Math.max(latest, mtime.seconds), 0);
     const output = join(building, squashfsFile);
@@ -80,7 +79,7 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
     const packages = files.get('var/lib/dpkg/status')?.kind === 'file' ? installedPackages(building) : {};
     const boot = typeof kernel === 'object' ? kernel.manifest : await makeBootFiles(options, building, kernelIn(kernel), files, epoch, packages);
     cpSync(join(loaders.directory, 'loaders'), join(building, 'loaders'), { recursive: true });
-    placeNetBootImage(building);
+    writeNetBootImage(building);
     onProgress('[4/4] Publish');
     const about = {
       name,
@@ -96,14 +95,14 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
     };
     const selinux = files.get('etc/selinux/config')?.kind === 'file' ? readFileSync(join(rootDirectory, 'etc/selinux/config'), 'latin1') : undefined;
     return {
-      ...(await seal(building, imageDirectory, about, signingKey, signal)),
-      lacks: lacking(files),
+      ...(await finalizeImage(building, imageDirectory, about, signingKey, signal)),
+      lacks: findMissingPrograms(files),
       hasApt: hasApt(files),
-      unkept: unkept(name, attributes, selinux),
+      unkept: findNfsLimitations(name, attributes, selinux),
     };
   } catch (error) {
     removeTree(building);
-    throw inOtherWords(error, imageDirectory);
+    throw translateImageError(error, imageDirectory);
   }
 }
 
@@ -142,7 +141,7 @@ async function unpackRoot(
   directory: string,
 ): Promise<Unpacked & { root: RootWriter; origin?: string }> {
   // The root of a container is measured before any of it is written.
-  const root = source.kind === 'container' ? new RootWriter(directory) : new RootWriter(directory, boundsOf(building, source.maxBytes));
+  const root = source.kind === 'container' ? new RootWriter(directory) : new RootWriter(directory, createSizeCheck(building, source.maxBytes));
   const epoch = { seconds: 0, nanoseconds: 0 };
   // An archive may lack its top directory, and other directories too.
   root.addDirectory('.', { mode: 0o755, uid: 0, gid: 0, mtime: epoch });
@@ -160,21 +159,21 @@ async function unpackRoot(
     if (path !== '.') root.addParents(path, epoch);
     return { writer: root, path };
   };
-  // The farm itself, with its keys and this unfinished image, may lie in the directory; images/ may be a symlink to another disk.
+  // Exclude the farm, with its keys and this build, in case it is inside the source. images/ may be a symlink to another disk.
   const own = [join(imageDirectory, '../..'), dirname(imageDirectory)];
   const unpacked = await readRoot(source, own, signal, (tar) => unpack(tar, { route, onEntry }));
-  requireTop(root, source.path, source.kind);
+  assertRootAtTop(root, source.path, source.kind);
   addMountPoints(root);
   return { root, ...unpacked };
 }
 
-/** Adds the mount points without which a node cannot boot. Container runtimes make them, and people who pack a running system leave them out. */
+/** Adds the mount points needed to boot, which container images and archives of live systems omit. */
 function addMountPoints(root: RootWriter): void {
   const metadata = { uid: 0, gid: 0, mtime: { seconds: 0, nanoseconds: 0 } };
   for (const path of ['dev', 'proc', 'run', 'sys', 'tmp']) if (!root.has(path)) root.addDirectory(path, { ...metadata, mode: path === 'tmp' ? 0o1777 : 0o755 });
 }
 
-/** File of Docker that `docker export` and `docker commit` keep: because of it systemd takes a machine for a container, and starts neither udev nor logins. */
+/** Left by `docker export` and `docker commit`. It makes systemd assume a container and skip udev and logins. */
 const containerMark = '.dockerenv';
 
 /** Returns Debian's code name of the root, or else the name of its system: os-release(5). */
@@ -185,12 +184,12 @@ function suiteOf(rootDirectory: string, files: ReadonlyMap<string, ManifestEntry
   return value('VERSION_CODENAME') ?? value('ID') ?? 'unknown';
 }
 
-/** Throws `image.busybox` for a program that names an interpreter (elf(5)): it needs libraries, which an initramfs does not have. */
+/** Throws `image.busybox` if the binary has an ELF interpreter; the initramfs has no shared libraries. */
 function requireStatic(path: string): void {
   const bytes = readFileSync(path);
   const headers = bytes.length >= 64 && bytes.toString('latin1', 1, 4) === 'ELF' && bytes[4] === 2 ? bytes.readUInt16LE(56) : 0;
   const interpreter = 3;
   const kinds = Array.from({ length: headers }, (_, index) => bytes.readUInt32LE(Number(bytes.readBigUInt64LE(32)) + index * bytes.readUInt16LE(54)));
   if (headers > 0 && !kinds.includes(interpreter)) return;
-  throw new FarmError('image.busybox', `${path} is no 64-bit program without libraries`, 'apt-get install busybox-static, or name another with --busybox');
+  throw new FarmError('image.busybox', `${path} is not a statically linked 64-bit program`, 'apt-get install busybox-static, or name another with --busybox');
 }

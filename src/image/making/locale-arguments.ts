@@ -1,4 +1,4 @@
-// The arguments with which mmdebstrap(1) installs the language of a recipe, and refuses a language, keyboard or time zone that the distribution lacks.
+// mmdebstrap(1) arguments that install and validate a recipe's language, keyboard and time zone.
 
 import { shellProgram } from '../../base/shell.ts';
 import localeHook from '../../helpers/image-locale.sh' with { type: 'text' };
@@ -19,7 +19,7 @@ export function localeArguments({ locale: { language, keyboard, timezone }, tran
 }
 
 function languageArguments(language: string, translations: readonly string[]): readonly string[] {
-  // A pattern may match nothing, which a name may not (apt-patterns(7)).
+  // Unlike a package name, a pattern may match nothing (apt-patterns(7)).
   const patterns = translations.flatMap((stem) => translationPackages(stem, language)).map((name) => `?exact-name(${name})`);
   return [
     `--include=?or(${['?exact-name(locales)', ...patterns].join(',')})`,

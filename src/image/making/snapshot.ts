@@ -1,29 +1,25 @@
-// Makes the startup snapshot of the node agent with the Node.js of the image: nodejs.org/api/cli.html, --build-snapshot-config.
-// Debian builds Node.js without a snapshot of its own, so that every start compiles Node.js's modules first.
+// Builds the agent's startup snapshot with the image's Node.js (--build-snapshot-config). Debian's Node.js has no built-in snapshot and otherwise compiles its modules on every start.
 import { copyFileSync, existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { sentence } from '../../base/errors.ts';
-import { openToAll } from '../../base/owner.ts';
+import { errorMessage } from '../../base/errors.ts';
+import { makeWorldReadable } from '../../base/owner.ts';
 import { run } from '../../base/processes.ts';
 import { shellProgram } from '../../base/shell.ts';
 import buildSnapshot from '../../helpers/agent-snapshot.sh' with { type: 'text' };
 import { removeTree } from '../publish.ts';
 
 export interface AgentProgram {
-  /** Path of the script from which the snapshot is made. */
+  /** Path of the snapshot's entry script. */
   readonly script: string;
   /** Name of the snapshot, by `snapshotName`. */
   readonly name: string;
 }
 
-/** Time that Node.js may take, in milliseconds. It needs two seconds. */
-const patience = 60_000;
+/** Normally takes two seconds. */
+const timeoutMs = 60_000;
 
-/**
- * Makes the snapshot in `building`, whose root is complete. Returns the reason if there can be none: nodes then start the plain program. An image without
- * Node.js needs none. Throws the signal's reason.
- */
-export async function makeSnapshot(building: string, { script, name }: AgentProgram, signal: AbortSignal): Promise<string | undefined> {
+/** Requires a complete root in `building`; skipped if it has no Node.js. Returns the reason on failure, and nodes then run the script directly. Throws only on abort. */
+export async function buildAgentSnapshot(building: string, { script, name }: AgentProgram, signal: AbortSignal): Promise<string | undefined> {
   const root = join(building, 'root');
   if (!existsSync(join(root, 'usr/bin/node'))) return undefined;
   const work = join(building, 'snapshot');
@@ -33,17 +29,17 @@ export async function makeSnapshot(building: string, { script, name }: AgentProg
     // Without a code cache, the snapshot starts on every x86-64 CPU.
     writeFileSync(join(work, 'config.json'), JSON.stringify({ builder: '/tmp/agent.cjs', withoutCodeCache: true }));
     const user = process.geteuid?.() === 0 ? [] : ['--user', '--map-root-user'];
-    const apart = [...user, '--mount', '--net', '--ipc', '--uts', '--pid', '--fork', '--kill-child'];
-    await run('unshare', [...apart, 'sh', '-c', shellProgram(buildSnapshot), 'farm-snapshot', root, work], {
-      signal: AbortSignal.any([signal, AbortSignal.timeout(patience)]),
-      killSignal: 'SIGKILL', // unshare(1) takes no other while it waits
+    const namespaceArgs = [...user, '--mount', '--net', '--ipc', '--uts', '--pid', '--fork', '--kill-child'];
+    await run('unshare', [...namespaceArgs, 'sh', '-c', shellProgram(buildSnapshot), 'farm-snapshot', root, work], {
+      signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
+      killSignal: 'SIGKILL', // unshare(1) ignores other signals while waiting
     });
-    openToAll(join(work, 'snapshot'), building);
+    makeWorldReadable(join(work, 'snapshot'), building);
     renameSync(join(work, 'snapshot'), join(building, name));
     return undefined;
   } catch (error) {
     signal.throwIfAborted();
-    return sentence(error);
+    return errorMessage(error);
   } finally {
     removeTree(work);
   }

@@ -1,32 +1,28 @@
-// Keeps pulled blobs, complete or partial, by their digests, for further imports.
-// `farm image gc` removes them all.
+// Caches complete and partial blobs by digest. `farm image gc` clears the cache.
 import { linkSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
-import { giveToOwner } from '../../base/owner.ts';
+import { chownToDirectoryOwner } from '../../base/owner.ts';
 
-/** Directory of the blobs, beside the images, under a name that no image can have. */
+/** Not a valid image name, so it can share the images directory. */
 export const blobStoreName = '.blobs';
 
-const beginning = '.part';
+const partialSuffix = '.part';
 
-/**
- * Puts the bytes that are kept of a blob at `path`, and returns how much that is. A complete blob gets a further name of the same file, which must not be
- * written to. A partial one is taken out of the store, so that two imports never write to it.
- */
-export function takeBlob(store: string, name: string, path: string): 'whole' | 'beginning' | 'nothing' {
+/** Places a cached blob at `path`. A complete one is hard-linked and must not be modified. A partial one is moved, so two imports never write to it. */
+export function takeCachedBlob(store: string, name: string, path: string): 'whole' | 'beginning' | 'nothing' {
   if (attempt(() => linkSync(join(store, name), path))) return 'whole';
-  return attempt(() => renameSync(join(store, `${name}${beginning}`), path)) ? 'beginning' : 'nothing';
+  return attempt(() => renameSync(join(store, `${name}${partialSuffix}`), path)) ? 'beginning' : 'nothing';
 }
 
-/** Keeps the bytes that were downloaded to `path`. A complete blob stays at `path` as well. */
-export function keepBlob(store: string, name: string, path: string, what: 'whole' | 'beginning'): void {
+/** Caches the download at `path`. A complete blob also remains there. */
+export function cacheBlob(store: string, name: string, path: string, what: 'whole' | 'beginning'): void {
   mkdirSync(store, { recursive: true, mode: 0o700 });
-  const kept = join(store, what === 'whole' ? name : `${name}${beginning}`);
+  const cachePath = join(store, what === 'whole' ? name : `${name}${partialSuffix}`);
   attempt(() => {
-    if (what === 'whole') linkSync(path, kept);
-    else renameSync(path, kept);
-    for (const each of [store, kept]) giveToOwner(each, dirname(store));
+    if (what === 'whole') linkSync(path, cachePath);
+    else renameSync(path, cachePath);
+    for (const each of [store, cachePath]) chownToDirectoryOwner(each, dirname(store));
   });
 }
 
@@ -49,7 +45,7 @@ export function emptyBlobStore(store: string): void {
   rmSync(store, { recursive: true, force: true });
 }
 
-/** Returns false if there is no such blob, if it is there already, or if the image's directory is on another disk, where nothing is kept. */
+/** Returns false if the source is missing, the target exists, or they are on different file systems (no caching). */
 function attempt(move: () => void): boolean {
   try {
     move();

@@ -1,16 +1,14 @@
-// Reads the WWW-Authenticate header of a registry (RFC 9110 11.6.1), and builds the question for its token server.
-// distribution's token authentication, spec/auth/token.
+// Parses a registry's WWW-Authenticate header (RFC 9110 11.6.1) and builds the token request (distribution spec/auth/token).
 
 export type Challenge =
   | { readonly scheme: 'basic' }
   | { readonly scheme: 'bearer'; readonly realm: string; readonly service: string | undefined; readonly scope: string | undefined };
 
-/** Characters of a header that are looked at. */
-const headerMax = 8192;
+const maxHeaderLength = 8192;
 
-/** Returns the first challenge that can be met, Bearer before Basic; undefined if there is none. */
+/** Returns a supported challenge, preferring Bearer to Basic. */
 export function readChallenge(header: string): Challenge | undefined {
-  const challenges = splitChallenges(header.slice(0, headerMax));
+  const challenges = splitChallenges(header.slice(0, maxHeaderLength));
   const bearer = challenges.find(({ scheme }) => scheme === 'bearer');
   const realm = bearer?.parameters.get('realm');
   if (bearer !== undefined && realm !== undefined) {
@@ -31,22 +29,22 @@ function splitChallenges(header: string): { readonly scheme: string; readonly pa
   return challenges;
 }
 
-/** Returns the URL that gives a token for pulling from `repository`; undefined if the realm is no URL. */
+/** Returns the URL for a pull token, or undefined if the realm is not a URL. */
 export function tokenUrl({ realm, service, scope }: Challenge & { readonly scheme: 'bearer' }, repository: string): URL | undefined {
   if (!URL.canParse(realm)) return undefined;
   const url = new URL(realm);
   if (service !== undefined) url.searchParams.set('service', service);
-  // The token is asked for reading only, whatever the registry's challenge says.
+  // Request only pull access, whatever the challenge says.
   url.searchParams.set('scope', /^repository:[^ ,]+:pull$/.test(scope ?? '') ? (scope ?? '') : `repository:${repository}:pull`);
   return url;
 }
 
-/** Returns the token in the token server's answer; undefined if there is none that a header can have. */
+/** Returns undefined if the token is missing or not valid in a header. */
 export function readToken(text: string): string | undefined {
   try {
-    const answer: unknown = JSON.parse(text);
-    if (typeof answer !== 'object' || answer === null) return undefined;
-    const token = 'token' in answer && answer.token !== '' ? answer.token : 'access_token' in answer ? answer.access_token : undefined;
+    const response: unknown = JSON.parse(text);
+    if (typeof response !== 'object' || response === null) return undefined;
+    const token = 'token' in response && response.token !== '' ? response.token : 'access_token' in response ? response.access_token : undefined;
     return typeof token === 'string' && /^[\x21-\x7e]+$/.test(token) ? token : undefined;
   } catch {
     return undefined;

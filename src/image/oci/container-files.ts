@@ -3,21 +3,21 @@ import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { posix } from 'node:path';
 import { FarmError, systemCode, WireError } from '../../base/errors.ts';
 import { readTar } from '../formats/tar-reader.ts';
-import { documentMax } from './documents.ts';
+import { maxDocumentBytes } from './documents.ts';
 import { type Span, spanBytes } from './layer.ts';
 
-/** Returns the place of the file with this path from the top; undefined if there is none. */
+/** Locates a file by its path in the layout or archive. */
 export type ContainerFiles = (path: string) => Span | undefined;
 
 export function filesOfDirectory(directory: string): ContainerFiles {
   return (path) => {
-    const whole = posix.join(directory, posix.join('/', path));
+    const fullPath = posix.join(directory, posix.join('/', path));
     try {
       // O_NONBLOCK: opening a FIFO must not wait for its writer.
-      const fd = openSync(whole, constants.O_RDONLY | constants.O_NONBLOCK);
+      const fd = openSync(fullPath, constants.O_RDONLY | constants.O_NONBLOCK);
       const stats = fstatSync(fd);
       closeSync(fd);
-      return stats.isFile() ? { path: whole, offset: 0, size: stats.size } : undefined;
+      return stats.isFile() ? { path: fullPath, offset: 0, size: stats.size } : undefined;
     } catch (error) {
       if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ENOTDIR') return undefined;
       throw error;
@@ -25,12 +25,12 @@ export function filesOfDirectory(directory: string): ContainerFiles {
   };
 }
 
-/** Most files of an archive, which has a few hundred for some images. */
-const membersMax = 100_000;
-/** Most links that lead to a file: old versions of `docker save` have a symlink for a layer that is there already. */
-const linksMax = 8;
+/** Real archives have a few hundred at most. */
+const maxMembers = 100_000;
+/** Old versions of `docker save` use symlinks for duplicate layers. */
+const maxLinkHops = 8;
 
-/** Reads an archive, which has to be unpacked, once to know the place of every file. Throws `FarmError` `image.source`. */
+/** Indexes an uncompressed archive in one pass. Throws `FarmError` `image.source`. */
 export async function filesOfArchive(archive: Span, signal: AbortSignal): Promise<ContainerFiles> {
   const spans = new Map<string, Span>();
   const links = new Map<string, string>();
@@ -38,7 +38,7 @@ export async function filesOfArchive(archive: Span, signal: AbortSignal): Promis
     let count = 0;
     for await (const { path, kind, at, size, target } of readTar(spanBytes(archive, signal))) {
       count += 1;
-      if (count > membersMax) throw new FarmError('image.source', `${archive.path} has more than ${membersMax} files, which no archive of images has`);
+      if (count > maxMembers) throw new FarmError('image.source', `${archive.path} has more than ${maxMembers} files, which no archive of images has`);
       const name = posix.join('/', path);
       if (kind === 'file' && at !== undefined) spans.set(name, { path: archive.path, offset: archive.offset + at, size });
       else if (kind === 'symlink') links.set(name, posix.resolve(posix.dirname(name), target));
@@ -46,11 +46,11 @@ export async function filesOfArchive(archive: Span, signal: AbortSignal): Promis
     }
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    throw new FarmError('image.source', `${archive.path} is no whole tar: ${error.message}`, 'make it again', error);
+    throw new FarmError('image.source', `${archive.path} is not a complete tar: ${error.message}`, 'recreate the archive', error);
   }
   return (path) => {
     let name: string | undefined = posix.join('/', path);
-    for (let hops = 0; name !== undefined && hops <= linksMax; hops += 1) {
+    for (let hops = 0; name !== undefined && hops <= maxLinkHops; hops += 1) {
       const span = spans.get(name);
       if (span !== undefined) return span;
       name = links.get(name);
@@ -61,7 +61,7 @@ export async function filesOfArchive(archive: Span, signal: AbortSignal): Promis
 
 /** Reads a whole file. Throws `FarmError` `image.oci`. */
 export function readDocument({ path, offset, size }: Span, what: string): Buffer {
-  if (size > documentMax) throw new FarmError('image.oci', `${what} has ${size} bytes, which no such document has`);
+  if (size > maxDocumentBytes) throw new FarmError('image.oci', `${what} has ${size} bytes, which no such document has`);
   const bytes = Buffer.alloc(size);
   const fd = openSync(path, 'r');
   try {

@@ -4,7 +4,7 @@ import { type ContainerFiles, readDocument } from './container-files.ts';
 import { type Blob, checkBytes, digestOf } from './digest.ts';
 import { type Descriptor, type Index, type Manifest, type Platform, readConfig, readIndex, readManifest, readSaved } from './documents.ts';
 import type { Layer, Span } from './layer.ts';
-import { formatPlatform, isFor, manifestFor, namedIn, savedNamed } from './select.ts';
+import { formatPlatform, matchesPlatform, manifestFor, selectByName, selectSavedImage } from './select.ts';
 
 export interface ContainerImage {
   /** Digest of the image's manifest, or with a `docker save`, of its configuration. */
@@ -12,17 +12,16 @@ export interface ContainerImage {
   readonly layers: readonly Layer[];
 }
 
-/** Functions that fetch blobs and documents. */
-export interface BlobDoor {
+export interface BlobSource {
   /** Returns a manifest, index or configuration, checked against its descriptor. */
   readonly document: (descriptor: Descriptor) => Promise<Buffer>;
   /** Called once, before the first blob is fetched, with the number of bytes of all layers. */
   readonly begin: (bytes: number) => void;
-  /** Returns the place of a layer's bytes, which may not be checked yet. */
+  /** Locates a layer's bytes, possibly still unverified. */
   readonly blob: (blob: Blob & { readonly digest: string }) => Promise<Span>;
 }
 
-export interface Wanted {
+export interface ImageSelector {
   readonly platform: Platform;
   /** Name of the image, if an archive has several. */
   readonly tag: string | undefined;
@@ -30,36 +29,35 @@ export interface Wanted {
   readonly what: string;
 }
 
-/** Most indexes inside each other: an index may name another one, but not a tower of them. */
-const depthMax = 3;
+const maxIndexDepth = 3;
 
-/** Opens an image by its index or manifest. Throws `FarmError` (`image.oci`, `image.platform`, `image.digest`), and the errors of `door`. */
-export async function openImage(door: BlobDoor, start: Buffer, digest: string, { platform, what }: Wanted): Promise<ContainerImage> {
+/** Opens an image by its index or manifest. Throws `FarmError` (`image.oci`, `image.platform`, `image.digest`) or an error from `source`. */
+export async function openImage(source: BlobSource, start: Buffer, digest: string, { platform, what }: ImageSelector): Promise<ContainerImage> {
   let read = readManifest(start, what);
   let from = digest;
   for (let depth = 0; read.kind === 'index'; depth += 1) {
-    if (depth === depthMax) throw new FarmError('image.oci', `${what} has an index in an index in an index`);
+    if (depth === maxIndexDepth) throw new FarmError('image.oci', `${what} has an index in an index in an index`);
     const next = manifestFor(read.index, platform, what);
     from = next.digest;
-    read = readManifest(await door.document(next), `the manifest ${next.digest}`);
+    read = readManifest(await source.document(next), `the manifest ${next.digest}`);
   }
-  return { digest: from, layers: await layersOf(door, read.manifest, platform, what) };
+  return { digest: from, layers: await layersOf(source, read.manifest, platform, what) };
 }
 
-async function layersOf(door: BlobDoor, { config, layers }: Manifest, platform: Platform, what: string): Promise<readonly Layer[]> {
-  const diffIds = diffIdsOf(await door.document(config), layers.length, platform, what);
-  door.begin(layers.reduce((sum, { size }) => sum + size, 0));
+async function layersOf(source: BlobSource, { config, layers }: Manifest, platform: Platform, what: string): Promise<readonly Layer[]> {
+  const diffIds = diffIdsOf(await source.document(config), layers.length, platform, what);
+  source.begin(layers.reduce((sum, { size }) => sum + size, 0));
   const found: Layer[] = [];
   for (const [at, { digest, size }] of layers.entries()) {
     const diffId = diffIds[at];
-    if (diffId !== undefined) found.push({ span: await door.blob({ digest, size }), blob: { digest, size }, diffId });
+    if (diffId !== undefined) found.push({ span: await source.blob({ digest, size }), blob: { digest, size }, diffId });
   }
   return found;
 }
 
 function diffIdsOf(bytes: Buffer, layers: number, platform: Platform, what: string): readonly string[] {
   const config = readConfig(bytes, `the configuration of ${what}`);
-  if (!isFor(platform, config)) {
+  if (!matchesPlatform(platform, config)) {
     throw new FarmError(
       'image.platform',
       `${what} is for ${formatPlatform(config)}, not for ${formatPlatform(platform)}`,
@@ -76,34 +74,34 @@ function diffIdsOf(bytes: Buffer, layers: number, platform: Platform, what: stri
 }
 
 /** Opens an image in a layout or a `docker save`. Throws `FarmError` as `openImage` does, and `image.tag`. */
-export async function imageIn(files: ContainerFiles, wanted: Wanted): Promise<ContainerImage> {
+export async function imageIn(files: ContainerFiles, wanted: ImageSelector): Promise<ContainerImage> {
   const { what, tag } = wanted;
   const index = files('index.json');
   if (index !== undefined) {
-    const named = namedIn(readIndex(readDocument(index, `index.json of ${what}`), `index.json of ${what}`), tag, what);
+    const named = selectByName(readIndex(readDocument(index, `index.json of ${what}`), `index.json of ${what}`), tag, what);
     return openLayout(files, named, wanted);
   }
   const saved = files('manifest.json');
   if (saved === undefined)
     throw new FarmError('image.source', `${what} has neither index.json nor manifest.json`, 'make it with: skopeo copy, podman save, or docker save');
-  const { Config: configPath, Layers: layerPaths } = savedNamed(
+  const { Config: configPath, Layers: layerPaths } = selectSavedImage(
     readSaved(readDocument(saved, `manifest.json of ${what}`), `manifest.json of ${what}`),
     tag,
     what,
   );
-  const config = readDocument(there(files, configPath, what), `the configuration of ${what}`);
+  const config = readDocument(requireFile(files, configPath, what), `the configuration of ${what}`);
   const digest = digestOf(config);
   // The configuration's name, `<hex>.json` or `blobs/sha256/<hex>`, has its digest.
   const [, hex] = /([0-9a-f]{64})(?:\.json)?$/.exec(configPath) ?? [];
   if (hex !== undefined && `sha256:${hex}` !== digest)
     throw new FarmError('image.digest', `the configuration of ${what} has the digest ${digest}, not ${hex}`, 'make the archive again');
   const diffIds = diffIdsOf(config, layerPaths.length, wanted.platform, what);
-  const layers = diffIds.map((diffId, at) => ({ span: there(files, layerPaths[at] ?? '', what), blob: { digest: undefined, size: undefined }, diffId }));
+  const layers = diffIds.map((diffId, at) => ({ span: requireFile(files, layerPaths[at] ?? '', what), blob: { digest: undefined, size: undefined }, diffId }));
   return { digest, layers };
 }
 
-async function openLayout(files: ContainerFiles, index: Index, wanted: Wanted): Promise<ContainerImage> {
-  const blob = ({ digest }: { readonly digest: string }): Span => there(files, `blobs/${digest.replace(':', '/')}`, wanted.what);
+async function openLayout(files: ContainerFiles, index: Index, wanted: ImageSelector): Promise<ContainerImage> {
+  const blob = ({ digest }: { readonly digest: string }): Span => requireFile(files, `blobs/${digest.replace(':', '/')}`, wanted.what);
   const document = async (descriptor: Descriptor): Promise<Buffer> => {
     const bytes = readDocument(blob(descriptor), `the blob ${descriptor.digest}`);
     checkBytes(bytes, descriptor);
@@ -113,8 +111,8 @@ async function openLayout(files: ContainerFiles, index: Index, wanted: Wanted): 
   return openImage({ document, begin: () => {}, blob: async (each) => blob(each) }, await document(first), first.digest, wanted);
 }
 
-function there(files: ContainerFiles, path: string, what: string): Span {
+function requireFile(files: ContainerFiles, path: string, what: string): Span {
   const span = files(path);
   if (span !== undefined) return span;
-  throw new FarmError('image.oci', `${what} names ${JSON.stringify(path)}, which it has not`, 'make the archive again, with all layers');
+  throw new FarmError('image.oci', `${what} names ${JSON.stringify(path)}, which is missing`, 'make the archive again, with all layers');
 }

@@ -3,20 +3,20 @@ import type { IncomingMessage } from 'node:http';
 import { FarmError } from '../../base/errors.ts';
 import { readChallenge } from './challenge.ts';
 import { type Blob, checkBytes, digestOf } from './digest.ts';
-import { documentMax, indexTypes, manifestTypes } from './documents.ts';
+import { maxDocumentBytes, indexTypes, manifestTypes } from './documents.ts';
 import { type DownloadOptions, download } from './download.ts';
 import type { Span } from './layer.ts';
-import { patiently } from './patience.ts';
+import { withRetries } from './retry.ts';
 import { registryHost } from './reference.ts';
-import { bodyOf, exchange } from './registry-http.ts';
-import { type AccessOptions, authorised, denied, judged } from './token.ts';
+import { readResponseBody, sendRegistryRequest } from './registry-http.ts';
+import { type AccessOptions, authorizationFor, accessDeniedError, checkResponse } from './token.ts';
 
 export interface Registry {
   /** Returns a manifest by the reference's tag or digest, or by another digest of the same repository, and checks it against the digest. */
   readonly manifest: (digest?: string) => Promise<{ readonly bytes: Buffer; readonly digest: string }>;
-  /** Returns a small blob, checked. */
+  /** Fetches and verifies a small blob. */
   readonly document: (blob: Blob & { readonly digest: string }) => Promise<Buffer>;
-  /** Downloads a blob, checked, into a file. */
+  /** Downloads a blob to a file and verifies it. */
   readonly blob: (blob: Blob & { readonly digest: string }) => Promise<Span>;
 }
 
@@ -25,42 +25,42 @@ export interface RegistryOptions extends AccessOptions, DownloadOptions {}
 /** Opens a registry. All functions of the result throw `FarmError` (`registry.*`, `image.digest`), and the signal's reason. */
 export function openRegistry(options: RegistryOptions): Registry {
   const { reference, plain, credential, env, signal } = options;
-  const top = `${plain ? 'http' : 'https'}://${registryHost(reference.domain)}`;
-  const url = (kind: 'manifests' | 'blobs', name: string): URL => new URL(`/v2/${reference.repository}/${kind}/${name}`, top);
+  const origin = `${plain ? 'http' : 'https'}://${registryHost(reference.domain)}`;
+  const url = (kind: 'manifests' | 'blobs', name: string): URL => new URL(`/v2/${reference.repository}/${kind}/${name}`, origin);
   const authority = { header: credential?.kind === 'bearer' ? `Bearer ${credential.token}` : undefined };
 
   const get = async (kind: 'manifests' | 'blobs', name: string, headers: Readonly<Record<string, string>>): Promise<IncomingMessage> => {
-    for (let again = false; ; again = true) {
+    for (let isRetry = false; ; isRetry = true) {
       const { header } = authority;
-      const answer = await exchange({
+      const response = await sendRegistryRequest({
         url: url(kind, name),
         method: 'GET',
         headers: { ...headers, ...(header === undefined ? {} : { authorization: header }) },
         env,
         signal,
       });
-      if (answer.statusCode !== 401 || again) return judged(answer, reference, credential);
-      answer.destroy();
-      authority.header = await authorised(readChallenge(answer.headers['www-authenticate'] ?? ''), options);
-      if (authority.header === undefined) throw denied(reference, credential, '');
+      if (response.statusCode !== 401 || isRetry) return checkResponse(response, reference, credential);
+      response.destroy();
+      authority.header = await authorizationFor(readChallenge(response.headers['www-authenticate'] ?? ''), options);
+      if (authority.header === undefined) throw accessDeniedError(reference, credential, '');
     }
   };
-  const small = (kind: 'manifests' | 'blobs', name: string, headers: Readonly<Record<string, string>>): Promise<Buffer> =>
-    patiently(options, async () => bodyOf(await get(kind, name, headers), documentMax, `the ${kind === 'blobs' ? 'blob' : 'manifest'} ${name}`));
+  const fetchDocument = (kind: 'manifests' | 'blobs', name: string, headers: Readonly<Record<string, string>>): Promise<Buffer> =>
+    withRetries(options, async () => readResponseBody(await get(kind, name, headers), maxDocumentBytes, `the ${kind === 'blobs' ? 'blob' : 'manifest'} ${name}`));
 
   return {
     manifest: async (digest = reference.digest) => {
-      const bytes = await small('manifests', digest ?? reference.tag, { accept: [...indexTypes, ...manifestTypes].join(', ') });
+      const bytes = await fetchDocument('manifests', digest ?? reference.tag, { accept: [...indexTypes, ...manifestTypes].join(', ') });
       const found = digestOf(bytes, digest);
       if (digest === undefined || digest === found) return { bytes, digest: found };
       throw new FarmError(
         'image.digest',
-        `${reference.domain} gives for ${digest} what has the digest ${found}`,
+        `${reference.domain} returned content with the digest ${found} for ${digest}`,
         'it was damaged or changed on its way: try again',
       );
     },
     document: async (blob) => {
-      const bytes = await small('blobs', blob.digest, {});
+      const bytes = await fetchDocument('blobs', blob.digest, {});
       checkBytes(bytes, blob);
       return bytes;
     },

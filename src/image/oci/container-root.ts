@@ -1,5 +1,4 @@
-// Writes the root of a container image.
-// All layers are read twice: for their headers, which decide which files stay, and then for the contents of those files.
+// Extracts a container image in two passes: headers first, to decide which files survive, then their contents.
 import { statfsSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
 import type { ExtendedAttributes } from '../formats/extended-attributes.ts';
@@ -7,14 +6,14 @@ import type { StreamedMember, TarMember } from '../formats/tar-reader.ts';
 import { metadataOf, type RootWriter } from '../root/root-writer.ts';
 import type { Unpacked } from '../root/unpack-root.ts';
 import { type Layer, readLayer } from './layer.ts';
-import { applyLayer, emptyRoot, holdMember, namesOf, type RootName, type RootObject } from './layering.ts';
+import { applyLayer, emptyRoot, accountMember, namesOf, type RootName, type RootObject } from './layering.ts';
 
 export interface RootOptions {
   readonly layers: readonly Layer[];
   readonly root: RootWriter;
   /** Directory to which `root` writes. */
   readonly directory: string;
-  /** Bytes that all layers may have unpacked, and also all files of the root. */
+  /** Limits both the unpacked layers and the resulting root. */
   readonly maxBytes: number;
   readonly onProgress: (detail: string) => void;
   readonly signal: AbortSignal;
@@ -76,7 +75,7 @@ async function planRoot({ layers, directory, maxBytes, onProgress, signal }: Roo
     onProgress(`checking layer ${layer + 1} of ${layers.length}`);
     await readLayer(each, allowance, signal, async (members) => {
       for await (const { content: _, at: __, ...member } of members) {
-        holdMember(root, member);
+        accountMember(root, member);
         held.push(member);
       }
     });

@@ -2,9 +2,9 @@
 import { createHash, type Hash } from 'node:crypto';
 import { FarmError } from '../../base/errors.ts';
 
-export const digestShape: RegExp = /^(?:sha256:[0-9a-f]{64}|sha512:[0-9a-f]{128})$/;
+export const digestPattern: RegExp = /^(?:sha256:[0-9a-f]{64}|sha512:[0-9a-f]{128})$/;
 
-/** A blob, named by its content. */
+/** A content-addressed blob. */
 export interface Blob {
   /** Digest; undefined if the archive does not say. */
   readonly digest: string | undefined;
@@ -22,8 +22,8 @@ export function digestOf(bytes: Uint8Array, like = 'sha256:'): string {
   return `${name}:${createHash(name).update(bytes).digest('hex')}`;
 }
 
-/** Follows bytes as they pass, and checks at the end whether they are those of the blob. */
-export class Check {
+/** Verifies a blob's size and digest incrementally. */
+export class DigestVerifier {
   readonly blob: Blob;
   size = 0;
   private readonly hash: Hash | undefined;
@@ -33,36 +33,36 @@ export class Check {
     this.hash = blob.digest === undefined ? undefined : createHash(algorithm(blob.digest));
   }
 
-  /** Adds bytes. Throws `FarmError` `image.digest` at the first byte too much. */
+  /** Throws `FarmError` `image.digest` as soon as the size is exceeded. */
   add(chunk: Uint8Array): void {
     this.size += chunk.length;
-    if (this.blob.size !== undefined && this.size > this.blob.size) throw this.wrong(`more than the ${this.blob.size} bytes it should have`);
+    if (this.blob.size !== undefined && this.size > this.blob.size) throw this.mismatchError(`more than the ${this.blob.size} bytes it should have`);
     this.hash?.update(chunk);
   }
 
   /** Checks size and digest. Throws `FarmError` `image.digest`. */
   end(): void {
-    if (this.blob.size !== undefined && this.size !== this.blob.size) throw this.wrong(`${this.size} bytes, not ${this.blob.size}`);
+    if (this.blob.size !== undefined && this.size !== this.blob.size) throw this.mismatchError(`${this.size} bytes, not ${this.blob.size}`);
     if (this.hash === undefined || this.blob.digest === undefined) return;
     const found = `${algorithm(this.blob.digest)}:${this.hash.digest('hex')}`;
-    if (found !== this.blob.digest) throw this.wrong(`the digest ${found}`);
+    if (found !== this.blob.digest) throw this.mismatchError(`the digest ${found}`);
   }
 
-  private wrong(what: string): FarmError {
+  private mismatchError(what: string): FarmError {
     return new FarmError('image.digest', `the blob ${this.blob.digest ?? 'of the archive'} has ${what}`, 'it was damaged or changed on its way: get it again');
   }
 }
 
 /** Checks a whole blob. Throws `FarmError` `image.digest`. */
 export function checkBytes(bytes: Uint8Array, blob: Blob): void {
-  const check = new Check(blob);
+  const check = new DigestVerifier(blob);
   check.add(bytes);
   check.end();
 }
 
-/** Passes on the bytes that it checks. */
-export async function* checked(chunks: AsyncIterable<Uint8Array>, blob: Blob): AsyncGenerator<Uint8Array> {
-  const check = new Check(blob);
+/** Passes chunks through while verifying them. */
+export async function* verifyStream(chunks: AsyncIterable<Uint8Array>, blob: Blob): AsyncGenerator<Uint8Array> {
+  const check = new DigestVerifier(blob);
   for await (const chunk of chunks) {
     check.add(chunk);
     yield chunk;

@@ -1,4 +1,4 @@
-// Reads the source of an import: a path, a transport of skopeo with a path, or an image in a registry.
+// Parses an import source: a path, a skopeo-style transport or a registry reference.
 import { existsSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
@@ -9,36 +9,36 @@ import type { Platform } from './documents.ts';
 import { spanBytes } from './layer.ts';
 import { type ImageReference, parseReference } from './reference.ts';
 
-export type ContainerPlace =
+export type ContainerLocation =
   | { readonly kind: 'layout' | 'archive'; readonly path: string }
   | { readonly kind: 'registry'; readonly reference: ImageReference; readonly plain: boolean };
 
 export interface ContainerSource {
   readonly kind: 'container';
-  readonly place: ContainerPlace;
+  readonly place: ContainerLocation;
   readonly platform: Platform;
   /** Name of the image, if a layout or archive has several. */
   readonly tag: string | undefined;
-  /** Bytes that the image may have unpacked. */
+  /** Maximum unpacked size. */
   readonly maxBytes: number;
 }
 
-const remedy = 'name a root directory, a tar of one, an OCI layout, an archive of docker save, or an image with its registry: docker.io/library/debian:13';
+const hint = 'name a root directory, a tar of one, an OCI layout, an archive of docker save, or an image with its registry: docker.io/library/debian:13';
 
 /** Finds out what `text` names. Throws `FarmError` `image.source`, `image.reference`. */
-export async function sourceOf(
+export async function resolveImportSource(
   text: string,
   insecure: boolean,
   about: Omit<ContainerSource, 'kind' | 'place'>,
   signal: AbortSignal,
 ): Promise<RootSource | ContainerSource> {
-  const place = await placeOf(text, insecure, signal);
+  const place = await locateContainer(text, insecure, signal);
   if (place !== undefined) return { kind: 'container', place, ...about };
   const root = rootSource(resolve(text));
   return root.kind === 'tar' ? { ...root, maxBytes: about.maxBytes } : root;
 }
 
-async function placeOf(text: string, insecure: boolean, signal: AbortSignal): Promise<ContainerPlace | undefined> {
+async function locateContainer(text: string, insecure: boolean, signal: AbortSignal): Promise<ContainerLocation | undefined> {
   const [, transport = '', rest = ''] = /^(oci|oci-archive|docker-archive|docker|https?):(.*)$/.exec(text) ?? [];
   switch (transport) {
     case 'docker':
@@ -55,23 +55,23 @@ async function placeOf(text: string, insecure: boolean, signal: AbortSignal): Pr
   if (existsSync(text)) return atPath(resolve(text), signal);
   const first = text.includes('/') ? text.slice(0, text.indexOf('/')) : '';
   if (first === 'localhost' || (/[.:]/.test(first) && !/^\.{1,2}$/.test(first))) return { kind: 'registry', reference: parseReference(text), plain: insecure };
-  throw new FarmError('image.source', `there is no ${text}`, remedy);
+  throw new FarmError('image.source', `there is no ${text}`, hint);
 }
 
 function existing(path: string): string {
   if (existsSync(path)) return resolve(path);
-  throw new FarmError('image.source', `there is no ${path}`, remedy);
+  throw new FarmError('image.source', `there is no ${path}`, hint);
 }
 
-async function atPath(path: string, signal: AbortSignal): Promise<ContainerPlace | undefined> {
+async function atPath(path: string, signal: AbortSignal): Promise<ContainerLocation | undefined> {
   if (statSync(path).isDirectory()) return existsSync(join(path, 'oci-layout')) && existsSync(join(path, 'index.json')) ? { kind: 'layout', path } : undefined;
-  return (await beginsAsArchive(path, signal)) ? { kind: 'archive', path } : undefined;
+  return (await isImageArchive(path, signal)) ? { kind: 'archive', path } : undefined;
 }
 
-/** Names with which skopeo, podman, buildah and docker begin an archive of images; a root file system has none of them at its top. */
+/** First member of an image archive from skopeo, podman, buildah or docker. No root file system starts with these. */
 const archiveMember = /^(?:\.?\/)*(?:blobs(?:\/.*)?|oci-layout|index\.json|manifest\.json|repositories|[0-9a-f]{64}(?:\/.*|\.json|\.tar)?)$/;
 
-async function beginsAsArchive(path: string, signal: AbortSignal): Promise<boolean> {
+async function isImageArchive(path: string, signal: AbortSignal): Promise<boolean> {
   const { size } = statSync(path);
   try {
     for await (const member of readTar(decompressed(spanBytes({ path, offset: 0, size }, signal)))) {
@@ -81,6 +81,6 @@ async function beginsAsArchive(path: string, signal: AbortSignal): Promise<boole
     return false;
   } catch {
     signal.throwIfAborted();
-    return false; // this is no archive, and the import of a tar will say what is wrong with it
+    return false; // the plain tar import will report the error
   }
 }

@@ -1,9 +1,9 @@
-// Reads a layer from the disk, and checks its digests packed and unpacked.
+// Reads a layer from disk, verifying its compressed and uncompressed digests.
 import { createReadStream } from 'node:fs';
 import { FarmError, WireError } from '../../base/errors.ts';
 import { readTar, type StreamedMember } from '../formats/tar-reader.ts';
 import { decompressed } from '../root/decompress.ts';
-import { type Blob, checked } from './digest.ts';
+import { type Blob, verifyStream } from './digest.ts';
 
 /** A range of bytes in a file. */
 export interface Span {
@@ -20,24 +20,21 @@ export interface Layer {
   readonly diffId: string;
 }
 
-/** Bytes that may still be unpacked. All layers of an image share the number, because a few kilobytes of gzip can stand for a terabyte. */
-export interface Allowance {
+/** Remaining bytes, shared by all layers. Guards against decompression bombs. */
+export interface UnpackBudget {
   left: number;
 }
 
-/**
- * Hands the members to `consume`. If this returns, every byte was what the digests say. Throws `FarmError` (`image.digest`, `image.layer`, `image.size`,
- * `image.packed`, `program.missing`), the signal's reason, and the errors of `consume`.
- */
+/** Passes the members to `consume`; the data is verified only once this returns. Throws `FarmError` (`image.digest`, `image.layer`, `image.size`, `image.packed`, `program.missing`), the abort reason or an error from `consume`. */
 export async function readLayer(
   { span, blob, diffId }: Layer,
-  allowance: Allowance,
+  budget: UnpackBudget,
   signal: AbortSignal,
   consume: (members: AsyncIterable<StreamedMember>) => Promise<void>,
 ): Promise<void> {
-  const tar = checked(allowed(decompressed(checked(spanBytes(span, signal), blob)), allowance), { digest: diffId, size: undefined });
+  const tar = verifyStream(enforceBudget(decompressed(verifyStream(spanBytes(span, signal), blob)), budget), { digest: diffId, size: undefined });
   try {
-    // The reader stops at the archive's end, but the digests include the bytes behind it.
+    // The reader stops at the end marker, but the digests cover trailing bytes too.
     await consume(readTar(keptOpen(tar)));
     for await (const _ of tar);
   } catch (error) {
@@ -45,7 +42,7 @@ export async function readLayer(
     if (!(error instanceof WireError)) throw error;
     throw new FarmError(
       'image.layer',
-      `the layer ${blob.digest ?? diffId} is no tar: ${error.message}, at byte ${error.offset}`,
+      `the layer ${blob.digest ?? diffId} is not a valid tar: ${error.message}, at byte ${error.offset}`,
       'build the image again',
       error,
     );
@@ -64,10 +61,10 @@ export async function* spanBytes({ path, offset, size }: Span, signal: AbortSign
   for await (const chunk of createReadStream(path, { start: offset, end: offset + size - 1, signal, highWaterMark: 1 << 18 })) yield chunk;
 }
 
-async function* allowed(chunks: AsyncIterable<Uint8Array>, allowance: Allowance): AsyncGenerator<Uint8Array> {
+async function* enforceBudget(chunks: AsyncIterable<Uint8Array>, budget: UnpackBudget): AsyncGenerator<Uint8Array> {
   for await (const chunk of chunks) {
-    allowance.left -= chunk.length;
-    if (allowance.left < 0)
+    budget.left -= chunk.length;
+    if (budget.left < 0)
       throw new FarmError('image.size', 'the container image unpacks to more than is allowed', 'if it is to be trusted, allow more with --max-size');
     yield chunk;
   }

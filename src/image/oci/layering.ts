@@ -1,5 +1,4 @@
-// Puts the layers of a container image on top of each other, by their headers alone.
-// OCI image-spec 1.1, layer.md, "Applying Changesets" and "Whiteouts".
+// Merges container image layers using only their headers (OCI image-spec 1.1, layer.md, "Applying Changesets" and "Whiteouts").
 import { FarmError } from '../../base/errors.ts';
 import type { TarMember } from '../formats/tar-reader.ts';
 
@@ -7,47 +6,47 @@ import type { TarMember } from '../formats/tar-reader.ts';
 export interface RootObject {
   /** Number of the layer; the lowest is 0. */
   readonly layer: number;
-  /** Index of the member in its layer's archive; undefined for a directory that no layer has, but that is part of a path. */
+  /** Index in the layer's archive; undefined for an implicit parent directory. */
   readonly ordinal: number | undefined;
   readonly member: TarMember;
 }
 
-interface Name {
+interface TreeEntry {
   object: RootObject;
   /** Names in a directory; undefined for other objects. */
-  readonly children: Map<string, Name> | undefined;
+  readonly children: Map<string, TreeEntry> | undefined;
 }
 
-/** Limits for things that a hostile image could have without end: names; bytes of paths, targets and attributes; symlinks in paths. */
+/** Limits against hostile images: entries, metadata bytes and symlink traversals. */
 interface LayerLimits {
   readonly names: number;
   readonly bytes: number;
   readonly hops: number;
 }
 
-/** The layers that have been put together so far. */
+/** The layers merged so far. */
 export interface LayeredRoot {
-  readonly top: Name;
+  readonly top: TreeEntry;
   readonly limits: LayerLimits;
   readonly spent: { names: number; bytes: number; hops: number };
 }
 
 /** Limits for real images: a full Debian desktop has half a million paths, and at most a few hundred lead through a symlink. */
-const usualLimits = { names: 2_000_000, bytes: 512 << 20, hops: 1_000_000 };
-/** Bytes that are counted for each member, besides its texts. */
+const defaultLimits = { names: 2_000_000, bytes: 512 << 20, hops: 1_000_000 };
+/** Fixed overhead charged per member. */
 const memberBytes = 256;
 /** Most symlinks in one path, as in path_resolution(7). */
-const hopsOfPath = 40;
+const maxHopsPerPath = 40;
 /** Limits of Linux: NAME_MAX, and PATH_MAX less the path of a root on the server. */
-const nameMax = 255;
-const pathMax = 3_500;
+const maxNameLength = 255;
+const maxPathLength = 3_500;
 
 const whiteout = '.wh.';
 const opaque = '.wh..wh..opq';
-/** Beginning of names that aufs kept for itself, and that old layers still have. */
-const aufs = '.wh..wh.';
+/** aufs-internal names, still found in old layers. */
+const aufsPrefix = '.wh..wh.';
 
-const nowhere: TarMember = {
+const implicitDirectory: TarMember = {
   path: '',
   kind: 'directory',
   mode: 0o755,
@@ -61,14 +60,11 @@ const nowhere: TarMember = {
   acl: false,
 };
 
-export function emptyRoot(limits: LayerLimits = usualLimits): LayeredRoot {
-  return { top: { object: { layer: 0, ordinal: undefined, member: nowhere }, children: new Map() }, limits, spent: { names: 0, bytes: 0, hops: 0 } };
+export function emptyRoot(limits: LayerLimits = defaultLimits): LayeredRoot {
+  return { top: { object: { layer: 0, ordinal: undefined, member: implicitDirectory }, children: new Map() }, limits, spent: { names: 0, bytes: 0, hops: 0 } };
 }
 
-/**
- * Puts one more layer on top. Its whiteouts remove objects of lower layers, wherever they stand in the archive. Paths go through symlinks of the image as
- * they would for a process in it, so none leaves the image. Throws `FarmError` `image.layer` for members that no real layer has.
- */
+/** Applies a layer. Whiteouts affect only lower layers, regardless of archive order. Symlinks resolve as in a chroot, so paths cannot escape. Throws `FarmError` `image.layer` for invalid members. */
 export function applyLayer(root: LayeredRoot, layer: number, members: readonly TarMember[]): void {
   const paths = members.map(({ path }) => partsOf(path));
   for (const parts of paths) applyWhiteout(root, parts, layer);
@@ -78,28 +74,28 @@ export function applyLayer(root: LayeredRoot, layer: number, members: readonly T
   }
 }
 
-/** Counts a member while it comes in, before a whole layer is in memory. Throws `FarmError` `image.layer`. */
-export function holdMember({ spent, limits }: LayeredRoot, { path, target, attributes }: TarMember): void {
+/** Charges each member as it is read, before the whole layer is in memory. Throws `FarmError` `image.layer`. */
+export function accountMember({ spent, limits }: LayeredRoot, { path, target, attributes }: TarMember): void {
   spent.bytes += memberBytes + path.length + target.length;
   for (const [name, value] of attributes) spent.bytes += name.length + value.length;
-  if (spent.bytes > limits.bytes) throw damaged(`has more than ${limits.bytes} bytes of names and attributes`);
+  if (spent.bytes > limits.bytes) throw invalidLayerError(`has more than ${limits.bytes} bytes of names and attributes`);
 }
 
-function damaged(clause: string): FarmError {
+function invalidLayerError(clause: string): FarmError {
   return new FarmError('image.layer', `the container image ${clause}, which no root file system does`, 'build it again, or ask who made it');
 }
 
 /** Splits `./usr/bin/` into usr, bin. */
 function partsOf(path: string): readonly string[] {
   const parts = path.split('/').filter((part) => part !== '' && part !== '.');
-  const bad = parts.find((part) => part === '..' || part.includes('\0') || part.length > nameMax);
-  if (bad !== undefined) throw damaged(`has the path ${JSON.stringify(path.slice(0, 200))} in a layer`);
+  const bad = parts.find((part) => part === '..' || part.includes('\0') || part.length > maxNameLength);
+  if (bad !== undefined) throw invalidLayerError(`has the path ${JSON.stringify(path.slice(0, 200))} in a layer`);
   return parts;
 }
 
 function applyWhiteout(root: LayeredRoot, parts: readonly string[], layer: number): void {
   const last = parts.at(-1) ?? '';
-  if (!last.startsWith(whiteout) || (last.startsWith(aufs) && last !== opaque)) return;
+  if (!last.startsWith(whiteout) || (last.startsWith(aufsPrefix) && last !== opaque)) return;
   const directory = walk(root, parts.slice(0, -1), layer, false);
   if (directory?.children === undefined) return;
   if (last === opaque) {
@@ -107,7 +103,7 @@ function applyWhiteout(root: LayeredRoot, parts: readonly string[], layer: numbe
     return;
   }
   const name = last.slice(whiteout.length);
-  if (name === '' || name === '.' || name === '..') throw damaged(`has the whiteout ${JSON.stringify(last)}`);
+  if (name === '' || name === '.' || name === '..') throw invalidLayerError(`has the whiteout ${JSON.stringify(last)}`);
   directory.children.delete(name);
 }
 
@@ -115,15 +111,15 @@ function place(root: LayeredRoot, parts: readonly string[], object: RootObject):
   const name = parts.at(-1);
   const { kind, target } = object.member;
   if (name === undefined) {
-    if (kind !== 'directory') throw damaged(`has a top that is a ${kind}`);
+    if (kind !== 'directory') throw invalidLayerError(`has a top that is a ${kind}`);
     root.top.object = object;
     return;
   }
   const children = walk(root, parts.slice(0, -1), object.layer, true)?.children;
-  if (children === undefined) throw damaged(`has ${JSON.stringify(`/${parts.join('/')}`)} in something that is no directory`);
-  const there = children.get(name);
-  if (kind === 'directory' && there?.children !== undefined) {
-    there.object = object;
+  if (children === undefined) throw invalidLayerError(`has ${JSON.stringify(`/${parts.join('/')}`)} in something that is not a directory`);
+  const existing = children.get(name);
+  if (kind === 'directory' && existing?.children !== undefined) {
+    existing.object = object;
     return;
   }
   if (kind !== 'link') {
@@ -132,20 +128,20 @@ function place(root: LayeredRoot, parts: readonly string[], object: RootObject):
   }
   const to = partsOf(target);
   const first = walk(root, to.slice(0, -1), object.layer, false)?.children?.get(to.at(-1) ?? '');
-  if (first === undefined || first.children !== undefined) throw damaged(`has a link to ${JSON.stringify(target.slice(0, 200))}, which is not there`);
+  if (first === undefined || first.children !== undefined) throw invalidLayerError(`has a link to ${JSON.stringify(target.slice(0, 200))}, which is not there`);
   addName(root, children, name, first.object, false);
 }
 
-function addName({ spent, limits }: LayeredRoot, children: Map<string, Name>, name: string, object: RootObject, directory: boolean): Name {
+function addName({ spent, limits }: LayeredRoot, children: Map<string, TreeEntry>, name: string, object: RootObject, directory: boolean): TreeEntry {
   spent.names += 1;
-  if (spent.names > limits.names) throw damaged(`has more than ${limits.names} paths`);
-  const made: Name = { object, children: directory ? new Map() : undefined };
-  children.set(name, made);
-  return made;
+  if (spent.names > limits.names) throw invalidLayerError(`has more than ${limits.names} paths`);
+  const entry: TreeEntry = { object, children: directory ? new Map() : undefined };
+  children.set(name, entry);
+  return entry;
 }
 
-/** Returns the object that a path leads to; with `make`, missing directories are made; undefined if there is no such object. */
-function walk(root: LayeredRoot, parts: readonly string[], layer: number, make: boolean): Name | undefined {
+/** Resolves a path. With `create`, adds missing directories. */
+function walk(root: LayeredRoot, parts: readonly string[], layer: number, create: boolean): TreeEntry | undefined {
   const trail = [root.top];
   const open = [...parts].reverse();
   let hops = 0;
@@ -155,7 +151,7 @@ function walk(root: LayeredRoot, parts: readonly string[], layer: number, make: 
       if (trail.length > 1) trail.pop();
       continue;
     }
-    const next = step(root, trail.at(-1)?.children, part, layer, make);
+    const next = step(root, trail.at(-1)?.children, part, layer, create);
     if (next === undefined) return undefined;
     if (next.object.member.kind !== 'symlink') {
       trail.push(next);
@@ -163,7 +159,7 @@ function walk(root: LayeredRoot, parts: readonly string[], layer: number, make: 
     }
     const { target } = next.object.member;
     hops += 1;
-    if (hops > hopsOfPath) return undefined;
+    if (hops > maxHopsPerPath) return undefined;
     countSymlink(root, target);
     if (target.startsWith('/')) trail.length = 1;
     open.push(...target.split('/').reverse());
@@ -171,32 +167,32 @@ function walk(root: LayeredRoot, parts: readonly string[], layer: number, make: 
   return trail.at(-1);
 }
 
-function step(root: LayeredRoot, children: Map<string, Name> | undefined, part: string, layer: number, make: boolean): Name | undefined {
-  const there = children?.get(part);
-  if (there !== undefined || children === undefined || !make || part.length > nameMax) return there;
-  return addName(root, children, part, { layer, ordinal: undefined, member: nowhere }, true);
+function step(root: LayeredRoot, children: Map<string, TreeEntry> | undefined, part: string, layer: number, create: boolean): TreeEntry | undefined {
+  const existing = children?.get(part);
+  if (existing !== undefined || children === undefined || !create || part.length > maxNameLength) return existing;
+  return addName(root, children, part, { layer, ordinal: undefined, member: implicitDirectory }, true);
 }
 
-/** Counts a symlink that a path goes through, and its length, because the parts of its target are walked too. */
+/** Long targets cost more, since their components are walked too. */
 function countSymlink({ spent, limits }: LayeredRoot, target: string): void {
   spent.hops += 1 + target.length / 64;
-  if (spent.hops > limits.hops) throw damaged(`leads through more than ${limits.hops} symlinks`);
+  if (spent.hops > limits.hops) throw invalidLayerError(`leads through more than ${limits.hops} symlinks`);
 }
 
-/** A name of an object of the finished root. */
+/** A path in the merged root. */
 export interface RootName {
   /** Path from the root; `.` is the root itself. */
   readonly path: string;
   readonly object: RootObject;
 }
 
-/** Returns all names, a directory before its contents, sorted. Names of one object share it. Throws `FarmError` `image.layer` for paths that are too long. */
+/** Lists all paths in sorted pre-order. Hard links share one object. Throws `FarmError` `image.layer` if a path is too long. */
 export function namesOf({ top }: LayeredRoot): readonly RootName[] {
   const names: RootName[] = [];
-  const open: (readonly [string, Name])[] = [['.', top]];
+  const open: (readonly [string, TreeEntry])[] = [['.', top]];
   for (let next = open.pop(); next !== undefined; next = open.pop()) {
     const [path, { object, children }] = next;
-    if (path.length > pathMax) throw damaged(`has a path of more than ${pathMax} bytes`);
+    if (path.length > maxPathLength) throw invalidLayerError(`has a path of more than ${maxPathLength} bytes`);
     names.push({ path, object });
     const inside = [...(children ?? [])].sort(([a], [b]) => (a < b ? 1 : -1));
     for (const [name, child] of inside) open.push([path === '.' ? name : `${path}/${name}`, child]);

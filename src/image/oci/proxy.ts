@@ -2,7 +2,7 @@
 import { BlockList, isIP } from 'node:net';
 import { FarmError } from '../../base/errors.ts';
 
-/** Returns the proxy through which `url` is asked; undefined to ask directly. Throws `FarmError` `registry.proxy`. */
+/** Returns undefined for a direct connection. Throws `FarmError` `registry.proxy`. */
 export function proxyFor(url: URL, env: NodeJS.ProcessEnv): URL | undefined {
   const name = url.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY';
   const value = settingOf(env, name);
@@ -10,7 +10,7 @@ export function proxyFor(url: URL, env: NodeJS.ProcessEnv): URL | undefined {
   const text = /^[a-z][a-z0-9+.-]*:\/\//i.test(value) ? value : `http://${value}`;
   const proxy = URL.canParse(text) ? new URL(text) : undefined;
   if (proxy !== undefined && /^https?:$/.test(proxy.protocol) && proxy.hostname !== '') return proxy;
-  // The value itself is left out, because it may have a password.
+  // Omit the value, which may contain a password.
   throw new FarmError('registry.proxy', `${name} names no proxy that speaks HTTP`, 'write it as http://proxy.lan:3128, or http://USER:PASSWORD@proxy.lan:3128');
 }
 
@@ -18,7 +18,7 @@ function settingOf(env: NodeJS.ProcessEnv, name: string): string | undefined {
   return env[name] || env[name.toLowerCase()] || undefined;
 }
 
-/** Returns true for this machine itself, and for what a part of NO_PROXY names: `*`, a domain, an address or a network, some with a port. */
+/** Matches loopback and NO_PROXY entries: `*`, a network, or a domain or address with optional port. */
 function isDirect(url: URL, exceptions: string): boolean {
   const host = url.hostname
     .toLowerCase()

@@ -1,10 +1,9 @@
-// Reads and writes the name of an image in a registry, `[DOMAIN/]PATH[:TAG][@DIGEST]`, with Docker Hub's short names.
-// The grammar is that of distribution's reference package.
+// Parses and formats image references, `[DOMAIN/]PATH[:TAG][@DIGEST]`, following distribution's reference package, including Docker Hub short names.
 import { FarmError } from '../../base/errors.ts';
-import { digestShape } from './digest.ts';
+import { digestPattern } from './digest.ts';
 
 export interface ImageReference {
-  /** Domain as people write it: `docker.io`, `localhost:5000`. */
+  /** E.g. `docker.io`, `localhost:5000`. */
   readonly domain: string;
   /** Path of the image, such as `library/debian`. */
   readonly repository: string;
@@ -13,17 +12,14 @@ export interface ImageReference {
   readonly digest: string | undefined;
 }
 
-const tagShape = /^\w[\w.-]{0,127}$/;
-const pathShape = /^[a-z0-9]+(?:(?:\.|_{1,2}|-+)[a-z0-9]+)*$/;
+const tagPattern = /^\w[\w.-]{0,127}$/;
+const pathPattern = /^[a-z0-9]+(?:(?:\.|_{1,2}|-+)[a-z0-9]+)*$/;
 const label = '(?:[a-zA-Z0-9]|[a-zA-Z0-9][a-zA-Z0-9-]*[a-zA-Z0-9])';
-const domainShape = new RegExp(`^(?:${label}(?:\\.${label})*|\\[[0-9a-fA-F:]+\\])(?::[0-9]{1,5})?$`);
-/** Longest name that many clients take: OCI distribution-spec, "Pulling manifests". */
-const nameMax = 255;
+const domainPattern = new RegExp(`^(?:${label}(?:\\.${label})*|\\[[0-9a-fA-F:]+\\])(?::[0-9]{1,5})?$`);
+/** The limit of many clients (OCI distribution-spec, "Pulling manifests"). */
+const maxNameLength = 255;
 
-/**
- * Reads a reference. The first part is a domain if it has a dot or a port, or is `localhost`; a name without a domain is one of Docker Hub, as everywhere.
- * Throws `FarmError` `image.reference`.
- */
+/** The first component is a domain if it has a dot or port, or is `localhost`; the default is Docker Hub. Throws `FarmError` `image.reference`. */
 export function parseReference(text: string): ImageReference {
   const [named = '', digest, ...more] = text.split('@');
   const [, name = named, tag] = /^(.*):([^:/]*)$/.exec(named) ?? [];
@@ -34,15 +30,15 @@ export function parseReference(text: string): ImageReference {
   const repository = official && !path.includes('/') ? `library/${path}` : path;
   const bad =
     more.length > 0 ||
-    (digest !== undefined && !digestShape.test(digest)) ||
-    (tag !== undefined && !tagShape.test(tag)) ||
-    !(domain === undefined || domainShape.test(domain)) ||
-    !repository.split('/').every((part) => pathShape.test(part)) ||
-    repository.length > nameMax;
+    (digest !== undefined && !digestPattern.test(digest)) ||
+    (tag !== undefined && !tagPattern.test(tag)) ||
+    !(domain === undefined || domainPattern.test(domain)) ||
+    !repository.split('/').every((part) => pathPattern.test(part)) ||
+    repository.length > maxNameLength;
   if (bad) {
     throw new FarmError(
       'image.reference',
-      `${JSON.stringify(text)} is no name of a container image`,
+      `${JSON.stringify(text)} is not a valid container image name`,
       'write it as docker.io/library/debian:13 or SERVER:PORT/NAME@sha256:DIGEST',
     );
   }
@@ -54,7 +50,7 @@ export function formatReference({ domain, repository, tag, digest }: ImageRefere
   return digest === undefined ? `${domain}/${repository}:${tag}` : `${domain}/${repository}@${digest}`;
 }
 
-/** Returns the host of a domain's registry; that of Docker Hub has another name than its images. */
+/** Docker Hub's API host differs from its image domain. */
 export function registryHost(domain: string): string {
   return domain === 'docker.io' ? 'registry-1.docker.io' : domain;
 }

@@ -1,28 +1,26 @@
-// Makes one HTTP exchange with a registry and follows its redirects (RFC 9110 15.4).
-// Secrets do not go to another origin, and no request goes from TLS to plain HTTP.
+// Sends a registry request and follows redirects (RFC 9110 15.4). Never forwards credentials across origins or downgrades from TLS.
 import type { IncomingMessage } from 'node:http';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
-import { proxyAbsent, proxyError, wayTo } from './connection.ts';
+import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { proxyUnreachableError, proxyError, prepareRequest } from './connection.ts';
 import { proxyFor } from './proxy.ts';
 
-export interface Ask {
+export interface RegistryRequest {
   readonly url: URL;
   readonly method: 'GET' | 'POST';
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** Environment that names the proxies. */
+  /** For the proxy variables. */
   readonly env: NodeJS.ProcessEnv;
   readonly signal: AbortSignal;
 }
 
-/** Time without a byte after which a connection is given up, in milliseconds. */
-const patience = 60_000;
-/** Most redirects: registries send a client to their storage, and that perhaps to another place. */
-const redirectsMax = 5;
+const idleTimeoutMs = 60_000;
+/** Registries redirect to their storage, which may redirect again. */
+const maxRedirects = 5;
 
-/** A failure that may be over soon: the connection broke, or the server is overloaded. */
-export class Broken extends Error {
-  /** Seconds to wait that the server asks for. */
+/** A retryable failure: a dropped connection or an overloaded server. */
+export class TransientError extends Error {
+  /** Retry-After, in seconds. */
   readonly retryAfter: number | undefined;
 
   constructor(message: string, retryAfter?: number, cause?: unknown) {
@@ -32,50 +30,50 @@ export class Broken extends Error {
   }
 }
 
-/** Returns the answer, whose body must be read or destroyed. Throws `Broken`, `FarmError` (`registry.*`), or the signal's reason. */
-export async function exchange(ask: Ask): Promise<IncomingMessage> {
-  let { url, headers } = ask;
+/** The caller must consume or destroy the response body. Throws `TransientError`, `FarmError` (`registry.*`) or the abort reason. */
+export async function sendRegistryRequest(request: RegistryRequest): Promise<IncomingMessage> {
+  let { url, headers } = request;
   for (let redirects = 0; ; redirects += 1) {
-    const answer = await once({ ...ask, url, headers });
-    const status = answer.statusCode ?? 0;
-    const { location } = answer.headers;
-    if (![301, 302, 303, 307, 308].includes(status) || location === undefined) return answer;
-    answer.destroy();
+    const response = await sendOnce({ ...request, url, headers });
+    const status = response.statusCode ?? 0;
+    const { location } = response.headers;
+    if (![301, 302, 303, 307, 308].includes(status) || location === undefined) return response;
+    response.destroy();
     const next = URL.canParse(location, url.href) ? new URL(location, url) : undefined;
-    if (next === undefined || redirects === redirectsMax || ask.method !== 'GET')
-      throw new FarmError('registry.answer', `${url.host} sends in circles, or nowhere: ${location.slice(0, 200)}`);
+    if (next === undefined || redirects === maxRedirects || request.method !== 'GET')
+      throw new FarmError('registry.answer', `${url.host} sent an invalid redirect, or too many: ${location.slice(0, 200)}`);
     if (next.protocol !== url.protocol && next.protocol !== 'https:')
-      throw new FarmError('registry.answer', `${url.host} sends to ${next.protocol}//${next.host}, which is not encrypted`);
+      throw new FarmError('registry.answer', `${url.host} redirects to ${next.protocol}//${next.host}, which is not encrypted`);
     if (next.origin !== url.origin) headers = Object.fromEntries(Object.entries(headers).filter(([name]) => name !== 'authorization'));
     url = next;
   }
 }
 
-async function once({ url, method, headers, body, env, signal }: Ask): Promise<IncomingMessage> {
+async function sendOnce({ url, method, headers, body, env, signal }: RegistryRequest): Promise<IncomingMessage> {
   const proxy = proxyFor(url, env);
-  const settings = { method, headers: { ...headers, 'user-agent': 'farm', 'accept-encoding': 'identity' }, timeout: patience, signal };
-  const begin = await wayTo(url, proxy, settings).catch((error: Error) => {
+  const settings = { method, headers: { ...headers, 'user-agent': 'farm', 'accept-encoding': 'identity' }, timeout: idleTimeoutMs, signal };
+  const begin = await prepareRequest(url, proxy, settings).catch((error: Error) => {
     throw signal.aborted ? signal.reason : failure(error, url);
   });
-  const answer = await new Promise<IncomingMessage>((settle, reject) => {
-    const asked = begin();
-    const absent = (error: Error): Error | undefined => (proxy === undefined || url.protocol === 'https:' ? undefined : proxyAbsent(proxy, error));
-    asked.on('response', settle);
-    asked.on('timeout', () => asked.destroy(new Broken(`${url.host} has been silent for ${patience / 1000} s`)));
-    asked.on('error', (error) => reject(signal.aborted ? signal.reason : (absent(error) ?? failure(error, url))));
-    asked.end(body);
+  const response = await new Promise<IncomingMessage>((settle, reject) => {
+    const outgoing = begin();
+    const absent = (error: Error): Error | undefined => (proxy === undefined || url.protocol === 'https:' ? undefined : proxyUnreachableError(proxy, error));
+    outgoing.on('response', settle);
+    outgoing.on('timeout', () => outgoing.destroy(new TransientError(`${url.host} has been silent for ${idleTimeoutMs / 1000} s`)));
+    outgoing.on('error', (error) => reject(signal.aborted ? signal.reason : (absent(error) ?? failure(error, url))));
+    outgoing.end(body);
   });
-  if (proxy === undefined || answer.statusCode !== 407) return answer;
-  answer.destroy();
-  throw proxyError(proxy, 'wants a user and password, or others');
+  if (proxy === undefined || response.statusCode !== 407) return response;
+  response.destroy();
+  throw proxyError(proxy, 'requires a valid user and password');
 }
 
 function failure(error: Error, url: URL): Error {
-  if (error instanceof Broken || error instanceof FarmError) return error;
+  if (error instanceof TransientError || error instanceof FarmError) return error;
   const code = systemCode(error) ?? '';
   if (/CERT|SELF_SIGNED|ALTNAME/.test(code)) {
     const hint = 'name the certificate that it is signed with in NODE_EXTRA_CA_CERTS, or write http:// for a registry without TLS in a network that you trust';
-    return new FarmError('registry.certificate', `the certificate of ${url.host} is not trusted: ${sentence(error)}`, hint, error);
+    return new FarmError('registry.certificate', `the certificate of ${url.host} is not trusted: ${errorMessage(error)}`, hint, error);
   }
   if (code === 'EPROTO' || code === 'ERR_SSL_WRONG_VERSION_NUMBER' || /wrong version number/i.test(error.message)) {
     return new FarmError(
@@ -86,18 +84,18 @@ function failure(error: Error, url: URL): Error {
     );
   }
   if (code === 'ENOTFOUND')
-    return new FarmError('registry.unreachable', `there is no host ${url.hostname}`, 'compare the name; is it the name of a file that is not there?', error);
+    return new FarmError('registry.unreachable', `there is no host ${url.hostname}`, 'check the name; did you mean a local file?', error);
   if (code === 'ECONNREFUSED')
-    return new FarmError('registry.unreachable', `nothing answers at ${url.host}`, 'compare name and port; does the registry run?', error);
-  return new Broken(`${url.host} cannot be reached: ${sentence(error)}`, undefined, error);
+    return new FarmError('registry.unreachable', `nothing answers at ${url.host}`, 'check the name and port; is the registry running?', error);
+  return new TransientError(`${url.host} cannot be reached: ${errorMessage(error)}`, undefined, error);
 }
 
-/** Reads the whole body. Throws `FarmError` `registry.answer` for more than `max` bytes, `Broken` if the body ends too soon. */
-export async function bodyOf(answer: IncomingMessage, max: number, what: string): Promise<Buffer> {
+/** Throws `FarmError` `registry.answer` beyond `max` bytes, or `TransientError` if the body is truncated. */
+export async function readResponseBody(response: IncomingMessage, max: number, what: string): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let size = 0;
   try {
-    for await (const chunk of answer) {
+    for await (const chunk of response) {
       const bytes: Buffer = chunk;
       size += bytes.length;
       if (size > max) throw new FarmError('registry.answer', `${what} has more than ${max} bytes`);
@@ -105,7 +103,7 @@ export async function bodyOf(answer: IncomingMessage, max: number, what: string)
     }
   } catch (error) {
     if (error instanceof FarmError) throw error;
-    throw new Broken(`the answer broke off: ${sentence(error)}`, undefined, error);
+    throw new TransientError(`the answer broke off: ${errorMessage(error)}`, undefined, error);
   }
   return Buffer.concat(chunks);
 }

@@ -6,27 +6,27 @@ import type { Descriptor, Index, Platform, SavedImages } from './documents.ts';
 export function parsePlatform(text: string): Platform {
   const [os, architecture, variant, ...more] = text.split('/');
   if (os && architecture && variant !== '' && more.length === 0) return { os, architecture, variant };
-  throw new FarmError('image.platform', `${JSON.stringify(text)} is no platform`, 'write OS/ARCHITECTURE, e.g. linux/amd64');
+  throw new FarmError('image.platform', `${JSON.stringify(text)} is not a valid platform`, 'write OS/ARCHITECTURE, e.g. linux/amd64');
 }
 
 export function formatPlatform({ os, architecture, variant }: Platform): string {
   return [os, architecture, ...(variant === undefined ? [] : [variant])].join('/');
 }
 
-/** Returns true if an image for `found` runs on `wanted`. A wanted variant must be there; otherwise any variant will do. */
-export function isFor(wanted: Platform, found: Platform): boolean {
+/** The variant is compared only if `wanted` has one. */
+export function matchesPlatform(wanted: Platform, found: Platform): boolean {
   return found.os === wanted.os && found.architecture === wanted.architecture && (wanted.variant === undefined || found.variant === wanted.variant);
 }
 
 /** Returns the first manifest for the platform, or the only one if it names no platform. Throws `FarmError` `image.platform`. */
 export function manifestFor({ manifests }: Index, wanted: Platform, what: string): Descriptor {
-  const found = manifests.find(({ platform }) => platform !== undefined && isFor(wanted, platform));
+  const found = manifests.find(({ platform }) => platform !== undefined && matchesPlatform(wanted, platform));
   if (found !== undefined) return found;
   const [only, ...others] = manifests;
   if (only !== undefined && others.length === 0 && only.platform === undefined) return only;
   // BuildKit lists its attestations as images for unknown/unknown.
-  const there = manifests.flatMap(({ platform }) => (platform === undefined || platform.os === 'unknown' ? [] : [formatPlatform(platform)]));
-  const hint = there.length === 0 ? 'build it for this platform' : `it is for: ${[...new Set(there)].join(', ')}; choose with --platform`;
+  const available = manifests.flatMap(({ platform }) => (platform === undefined || platform.os === 'unknown' ? [] : [formatPlatform(platform)]));
+  const hint = available.length === 0 ? 'build it for this platform' : `it is for: ${[...new Set(available)].join(', ')}; choose with --platform`;
   throw new FarmError('image.platform', `${what} has no image for ${formatPlatform(wanted)}`, hint);
 }
 
@@ -34,8 +34,8 @@ const refName = 'org.opencontainers.image.ref.name';
 /** Annotation with the whole name, as containerd and Docker write it. */
 const fullName = 'io.containerd.image.name';
 
-/** Returns the images of a layout or archive that are called `name`, or all images if they have one name. Throws `FarmError` `image.tag`. */
-export function namedIn(index: Index, name: string | undefined, what: string): Index {
+/** Selects the images called `name`, which is optional if they all share one name. Throws `FarmError` `image.tag`. */
+export function selectByName(index: Index, name: string | undefined, what: string): Index {
   const named = index.manifests.map((each) => ({
     each,
     names: [each.annotations?.[refName], each.annotations?.[fullName]].filter((text) => text !== undefined),
@@ -48,7 +48,7 @@ export function namedIn(index: Index, name: string | undefined, what: string): I
 }
 
 /** Returns the image of a `docker save` that is called `name`, or its only one. Throws `FarmError` `image.tag`. */
-export function savedNamed(images: SavedImages, name: string | undefined, what: string): SavedImages[number] {
+export function selectSavedImage(images: SavedImages, name: string | undefined, what: string): SavedImages[number] {
   const [first, ...others] = images;
   if (first !== undefined && name === undefined && others.length === 0) return first;
   const found = images.find(({ RepoTags }) => name !== undefined && (RepoTags ?? []).some((each) => shortName(each) === shortName(name)));
@@ -60,13 +60,13 @@ export function savedNamed(images: SavedImages, name: string | undefined, what: 
   );
 }
 
-/** Removes the parts of a name that some programs write for images of Docker Hub, and others do not. */
+/** Strips the optional Docker Hub prefixes. */
 function shortName(name: string): string {
   return name.replace(/^docker\.io\//, '').replace(/^library\//, '');
 }
 
-function wrongName(name: string | undefined, there: readonly string[], what: string): FarmError {
-  const names = there.filter((each) => each !== '');
-  const says = name === undefined ? `${what} has several images` : `${what} has no image ${name}`;
-  return new FarmError('image.tag', says, names.length === 0 ? 'none has a name: make an archive with one image' : `choose with --tag: ${names.join(', ')}`);
+function wrongName(name: string | undefined, available: readonly string[], what: string): FarmError {
+  const names = available.filter((each) => each !== '');
+  const message = name === undefined ? `${what} has several images` : `${what} has no image ${name}`;
+  return new FarmError('image.tag', message, names.length === 0 ? 'none has a name: make an archive with one image' : `choose with --tag: ${names.join(', ')}`);
 }

@@ -1,77 +1,76 @@
-// Answers a registry's challenge with a token or with user and password, and turns an answer's status into an error.
+// Registry authentication (Bearer and Basic), and mapping of HTTP statuses to errors.
 import type { IncomingMessage } from 'node:http';
 import { FarmError } from '../../base/errors.ts';
 import { type Challenge, readToken, tokenUrl } from './challenge.ts';
 import type { Credential } from './credentials.ts';
-import { type Patience, patiently } from './patience.ts';
+import { type RetryOptions, withRetries } from './retry.ts';
 import { formatReference, type ImageReference } from './reference.ts';
-import { Broken, bodyOf, exchange } from './registry-http.ts';
+import { TransientError, readResponseBody, sendRegistryRequest } from './registry-http.ts';
 
-export interface AccessOptions extends Patience {
+export interface AccessOptions extends RetryOptions {
   readonly reference: ImageReference;
-  /** True to speak HTTP without TLS. */
+  /** Use HTTP without TLS. */
   readonly plain: boolean;
   readonly credential: Credential | undefined;
-  /** Environment that names the proxies. */
+  /** For the proxy variables. */
   readonly env: NodeJS.ProcessEnv;
 }
 
-/** Bytes of an error page that are read. */
-const errorMax = 1 << 20;
+const maxErrorBytes = 1 << 20;
 
-/** Returns the answer if it has the requested content; otherwise throws its status as an error. */
-export async function judged(answer: IncomingMessage, reference: ImageReference, credential: Credential | undefined): Promise<IncomingMessage> {
-  const status = answer.statusCode ?? 0;
-  if (status === 200 || status === 206) return answer;
-  const says = messageIn(await bodyOf(answer, errorMax, 'an error message'));
+/** Throws unless the status is 200 or 206. */
+export async function checkResponse(response: IncomingMessage, reference: ImageReference, credential: Credential | undefined): Promise<IncomingMessage> {
+  const status = response.statusCode ?? 0;
+  if (status === 200 || status === 206) return response;
+  const detail = messageIn(await readResponseBody(response, maxErrorBytes, 'an error message'));
   if (status === 429 || status >= 500) {
-    const after = /^\d{1,6}$/.test(answer.headers['retry-after'] ?? '') ? Number(answer.headers['retry-after']) : undefined;
-    throw new Broken(`${reference.domain} answers with status ${status}${says}`, after);
+    const after = /^\d{1,6}$/.test(response.headers['retry-after'] ?? '') ? Number(response.headers['retry-after']) : undefined;
+    throw new TransientError(`${reference.domain} answers with status ${status}${detail}`, after);
   }
-  if (status === 401 || status === 403) throw denied(reference, credential, says);
+  if (status === 401 || status === 403) throw accessDeniedError(reference, credential, detail);
   if (status === 404)
     throw new FarmError(
       'registry.unknown',
-      `${reference.domain} has no ${formatReference(reference)}${says}`,
-      'compare name and tag; some registries say so too if it is not for everybody',
+      `${reference.domain} has no ${formatReference(reference)}${detail}`,
+      'check the name and tag; some registries also report this for private images',
     );
-  throw new FarmError('registry.answer', `${reference.domain} answers with status ${status}${says}`);
+  throw new FarmError('registry.answer', `${reference.domain} answers with status ${status}${detail}`);
 }
 
-export function denied({ domain, repository }: ImageReference, credential: Credential | undefined, says: string): FarmError {
+export function accessDeniedError({ domain, repository }: ImageReference, credential: Credential | undefined, detail: string): FarmError {
   const hint =
     credential === undefined
       ? `log in: docker login ${domain}, or podman login ${domain}; or there is no such image`
-      : 'compare user and password, and what this user may read; or there is no such image';
-  return new FarmError('registry.denied', `${domain} does not let ${credential === undefined ? 'everybody' : 'this user'} read ${repository}${says}`, hint);
+      : 'check the user, password and permissions; or there is no such image';
+  return new FarmError('registry.denied', `${domain} does not let ${credential === undefined ? 'everybody' : 'this user'} read ${repository}${detail}`, hint);
 }
 
-/** Returns the first of the errors of the distribution spec ("Error Codes"), one line of it. */
+/** Extracts one line of the first error message (distribution spec, "Error Codes"). */
 function messageIn(body: Buffer): string {
   const [, message] = /"message"\s*:\s*"((?:[^"\\\p{Cc}]|\\["\\/]){1,200})/u.exec(body.toString()) ?? [];
   return message === undefined ? '' : `: ${message}`;
 }
 
-/** Returns the Authorization header that answers a challenge; undefined if there is no answer. */
-export async function authorised(challenge: Challenge | undefined, options: AccessOptions): Promise<string | undefined> {
+/** Returns the Authorization header for a challenge, or undefined if it cannot be met. */
+export async function authorizationFor(challenge: Challenge | undefined, options: AccessOptions): Promise<string | undefined> {
   const { credential } = options;
   const basic = credential?.kind === 'password' ? `Basic ${Buffer.from(`${credential.user}:${credential.password}`).toString('base64')}` : undefined;
   if (challenge === undefined) return undefined;
   if (challenge.scheme === 'basic') return basic;
-  const token = await patiently(options, () => askToken(challenge, basic, options));
+  const token = await withRetries(options, () => fetchToken(challenge, basic, options));
   return token === undefined ? undefined : `Bearer ${token}`;
 }
 
-async function askToken(challenge: Challenge & { readonly scheme: 'bearer' }, basic: string | undefined, options: AccessOptions): Promise<string | undefined> {
+async function fetchToken(challenge: Challenge & { readonly scheme: 'bearer' }, basic: string | undefined, options: AccessOptions): Promise<string | undefined> {
   const { reference, credential, plain, env, signal } = options;
   const url = tokenUrl(challenge, reference.repository);
   if (url === undefined || (url.protocol !== 'https:' && !(plain && url.protocol === 'http:'))) {
-    throw new FarmError('registry.answer', `${reference.domain} sends for a token to ${challenge.realm.slice(0, 200)}, which is no https address`);
+    throw new FarmError('registry.answer', `${reference.domain} names the token server ${challenge.realm.slice(0, 200)}, which is not an https address`);
   }
   const authorization: Readonly<Record<string, string>> = basic === undefined ? {} : { authorization: basic };
-  const answer =
+  const response =
     credential?.kind === 'refresh'
-      ? await exchange({
+      ? await sendRegistryRequest({
           url: new URL(url.origin + url.pathname),
           method: 'POST',
           headers: { 'content-type': 'application/x-www-form-urlencoded' },
@@ -79,8 +78,8 @@ async function askToken(challenge: Challenge & { readonly scheme: 'bearer' }, ba
           env,
           signal,
         })
-      : await exchange({ url, method: 'GET', headers: authorization, env, signal });
-  return readToken((await bodyOf(await judged(answer, reference, credential), errorMax, 'a token')).toString());
+      : await sendRegistryRequest({ url, method: 'GET', headers: authorization, env, signal });
+  return readToken((await readResponseBody(await checkResponse(response, reference, credential), maxErrorBytes, 'a token')).toString());
 }
 
 function refreshForm(url: URL, token: string): string {

@@ -1,5 +1,4 @@
-// Unpacks a container image from a path or a registry into a root.
-// Files that are needed meanwhile lie in a directory of their own.
+// Unpacks a container image from a path or registry into a root.
 import { createWriteStream, mkdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -13,9 +12,9 @@ import { filesOfArchive, filesOfDirectory } from './container-files.ts';
 import { type ContainerImage, imageIn, openImage } from './container-image.ts';
 import { openRegistry } from './container-registry.ts';
 import { requireSpace, writeContainerRoot } from './container-root.ts';
-import type { ContainerPlace, ContainerSource } from './import-source.ts';
+import type { ContainerLocation, ContainerSource } from './import-source.ts';
 import { spanBytes } from './layer.ts';
-import { findCredential } from './logins.ts';
+import { findCredential } from './auth-files.ts';
 import { formatReference, type ImageReference } from './reference.ts';
 
 export interface UnpackContainerOptions {
@@ -24,7 +23,7 @@ export interface UnpackContainerOptions {
   readonly root: RootWriter;
   /** Directory for temporary files: it must not exist yet, and is removed at the end. */
   readonly workDirectory: string;
-  /** Directory where pulled blobs are kept for the next import; undefined to keep none. */
+  /** Blob cache directory; undefined disables caching. */
   readonly store?: string;
   readonly env: NodeJS.ProcessEnv;
   readonly onProgress: (detail: string, fraction?: number) => void;
@@ -32,7 +31,7 @@ export interface UnpackContainerOptions {
 }
 
 export interface UnpackedContainer extends Unpacked {
-  /** The source with the digest of the image that was taken. */
+  /** The source, pinned to the imported digest. */
   readonly origin: string;
 }
 
@@ -55,12 +54,12 @@ async function open({ source, workDirectory, onProgress, signal }: UnpackContain
   const wanted = { platform: source.platform, tag: source.tag, what: path };
   if (kind === 'layout') return imageIn(filesOfDirectory(path), wanted);
   onProgress('reading the archive');
-  const plain = await plainArchive(path, join(workDirectory, 'archive.tar'), source.maxBytes, signal);
+  const plain = await ensureUncompressed(path, join(workDirectory, 'archive.tar'), source.maxBytes, signal);
   return imageIn(await filesOfArchive({ path: plain, offset: 0, size: statSync(plain).size }, signal), wanted);
 }
 
-/** Returns the archive itself, or an unpacked copy of it: the places of its files are needed. */
-async function plainArchive(path: string, copy: string, maxBytes: number, signal: AbortSignal): Promise<string> {
+/** Decompresses to `copy` if necessary, since random access is needed. */
+async function ensureUncompressed(path: string, copy: string, maxBytes: number, signal: AbortSignal): Promise<string> {
   const span = { path, offset: 0, size: statSync(path).size };
   if (await isPlainTar(span, signal)) return path;
   let left = maxBytes;
@@ -82,15 +81,15 @@ async function isPlainTar({ path, size }: { readonly path: string; readonly size
   return Buffer.concat(start).toString('latin1', 257, 262) === 'ustar';
 }
 
-async function pull(options: UnpackContainerOptions, { reference, plain }: ContainerPlace & { readonly kind: 'registry' }): Promise<ContainerImage> {
+async function pull(options: UnpackContainerOptions, { reference, plain }: ContainerLocation & { readonly kind: 'registry' }): Promise<ContainerImage> {
   const { source, workDirectory, onProgress, signal, env } = options;
   if (source.tag !== undefined) throw tagTwice(reference);
   const credential = await findCredential(reference, env, signal);
   let total = 0;
-  let come = 0;
+  let received = 0;
   const onBytes = (count: number): void => {
-    come += count;
-    if (total > 0) onProgress(`${Math.round(come / 1e6)} of ${Math.round(total / 1e6)} MB`, Math.min(1, come / total));
+    received += count;
+    if (total > 0) onProgress(`${Math.round(received / 1e6)} of ${Math.round(total / 1e6)} MB`, Math.min(1, received / total));
   };
   const pause = (time: number, stop: AbortSignal): Promise<void> => wait(time, undefined, { signal: stop });
   const registry = openRegistry({ reference, plain, credential, env, directory: workDirectory, store: options.store, wait: pause, onBytes, signal });

@@ -1,10 +1,10 @@
-// Follows the symlinks of a root by its entries alone, as a program on the node would: path_resolution(7). None leaves the root.
+// Resolves symlinks against a root's manifest, as in a chroot (path_resolution(7)).
 import type { ManifestEntry } from '../formats/mtree.ts';
 
 export type RootFiles = ReadonlyMap<string, Pick<ManifestEntry, 'kind'> & Partial<Pick<ManifestEntry, 'target'>>>;
 
-/** Returns the path of the file to which `path` leads; undefined if there is no file. */
-export function fileAt(files: RootFiles, path: string): string | undefined {
+/** Returns undefined unless `path` resolves to a regular file. */
+export function resolveFileInRoot(files: RootFiles, path: string): string | undefined {
   let trail: string[] = [];
   const open = path.split('/').reverse();
   for (let hops = 0; open.length > 0 && hops < 40; ) {

@@ -1,17 +1,17 @@
-// Opens a root file system that somebody else has made as a tar stream: from a directory by tar(1), or from a tar file.
+// Reads an existing root file system, from a directory or tar file, as a tar stream.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, lstatSync, openSync, readSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import type { Readable } from 'node:stream';
-import { FarmError, sentence, systemCode } from '../../base/errors.ts';
+import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
 import { isSystemError } from '../failure.ts';
-import { magicBytes, packerOf } from './decompress.ts';
+import { magicBytes, detectCompression } from './decompress.ts';
 
 export interface RootSource {
   readonly kind: 'directory' | 'tar';
   readonly path: string;
-  /** Bytes that a tar may have unpacked; undefined for no limit but the disk's. */
+  /** Maximum unpacked size of a tar; by default limited only by disk space. */
   readonly maxBytes?: number;
 }
 
@@ -27,80 +27,76 @@ export function rootSource(path: string): RootSource {
   throw new FarmError('image.source', `${path} is neither a directory nor a file`, 'name a root directory or a tar of one');
 }
 
-// Contents of these directories belong to a running system and not to an image; the directories themselves are kept.
-const left = ['proc', 'sys', 'dev', 'run', 'tmp'].map((name) => `--exclude=./${name}/*`);
-/** Directories that belong to a system, and may be file systems of their own. Those with people's data, /home and /srv, are left out then. */
-const parts = ['boot', 'opt', 'root', 'usr', 'usr/local', 'var', 'var/cache', 'var/lib', 'var/log', 'var/spool'];
+// Exclude runtime state, but keep the mount points.
+const runtimeExcludes = ['proc', 'sys', 'dev', 'run', 'tmp'].map((name) => `--exclude=./${name}/*`);
+/** Included even when they are separate file systems, unlike user data in /home and /srv. */
+const systemDirectories = ['boot', 'opt', 'root', 'usr', 'usr/local', 'var', 'var/cache', 'var/lib', 'var/log', 'var/spool'];
 
-/** Returns the parts of the root in `directory` that are on other file systems, or subvolumes, than the directory above. */
-export function partsApart(directory: string, deviceOf: (path: string) => number | undefined = deviceAt): readonly string[] {
-  return parts.filter((part) => {
+/** Returns the system directories that are separate file systems or subvolumes. */
+export function separateMounts(directory: string, deviceOf: (path: string) => number | undefined = deviceAt): readonly string[] {
+  return systemDirectories.filter((part) => {
     const device = deviceOf(join(directory, part));
     return device !== undefined && device !== deviceOf(dirname(join(directory, part)));
   });
 }
 
-/** Returns the number of a directory's file system; undefined for a symlink, which the tar has as it is, and for what is not there. */
+/** Returns a directory's device number; undefined for a symlink or missing path. */
 function deviceAt(path: string): number | undefined {
   const stats = lstatSync(path, { throwIfNoEntry: false });
   return stats?.isDirectory() === true ? stats.dev : undefined;
 }
 
-const fromDirectory = ['--create', '--format=pax', '--sort=name', '--numeric-owner', '--xattrs', '--xattrs-include=*', '--acls', '--one-file-system', ...left];
+const fromDirectory = ['--create', '--format=pax', '--sort=name', '--numeric-owner', '--xattrs', '--xattrs-include=*', '--acls', '--one-file-system', ...runtimeExcludes];
 
-/** Exit status of gzip(1) if something stands behind the packed data, as on a tape. The archive is complete. */
-const zerosBehind = 2;
+/** gzip(1) status for trailing data, as on a tape. The archive is complete. */
+const gzipTrailingGarbage = 2;
 
 /** Exit status of tar(1) if files changed while they were read, as logs of a running system do. The archive is complete. */
-const someDiffer = 1;
+const tarFilesChanged = 1;
 
-/**
- * Hands the tar to `consume`. `own` are directories of this server that may lie in the source, and are left out. Throws `program.missing`, `program.failed`,
- * and the errors of `consume`.
- */
-export async function readRoot<T>({ kind, path }: RootSource, own: readonly string[], signal: AbortSignal, consume: (tar: Readable) => Promise<T>): Promise<T> {
+/** Passes the tar to `consume`, omitting the `excluded` directories. Throws `program.missing`, `program.failed` or an error from `consume`. */
+export async function readRoot<T>({ kind, path }: RootSource, excluded: readonly string[], signal: AbortSignal, consume: (tar: Readable) => Promise<T>): Promise<T> {
   if (kind === 'tar') {
-    const packer = packerOf(beginningOf(path));
+    const packer = detectCompression(readMagic(path));
     const args = packer === undefined ? ['--', path] : ['--decompress', '--stdout', '--', path];
     try {
-      return await readProgramTar(packer ?? 'cat', args, path, signal, consume, packer === 'gzip' ? [0, zerosBehind] : [0]);
+      return await readProgramTar(packer ?? 'cat', args, path, signal, consume, packer === 'gzip' ? [0, gzipTrailingGarbage] : [0]);
     } catch (error) {
       if (packer === undefined || !(error instanceof FarmError) || error.code !== 'program.failed') throw error;
-      throw new FarmError(error.code, `${path} cannot be unpacked: ${error.message}`, 'copy or pack it again: the file is damaged or not whole', error);
+      throw new FarmError(error.code, `${path} cannot be unpacked: ${error.message}`, 'copy or pack it again: the file is damaged or incomplete', error);
     }
   }
-  const args = [...fromDirectory, '--no-wildcards', ...own.flatMap((each) => below(path, each)).map((each) => `--exclude=./${each}`), '--directory', path, '.'];
-  args.push(...partsApart(path).map((part) => `./${part}`));
-  return readProgramTar('tar', args, path, signal, consume, [0, someDiffer]);
+  const args = [...fromDirectory, '--no-wildcards', ...excluded.flatMap((each) => relativeIfInside(path, each)).map((each) => `--exclude=./${each}`), '--directory', path, '.'];
+  args.push(...separateMounts(path).map((part) => `./${part}`));
+  return readProgramTar('tar', args, path, signal, consume, [0, tarFilesChanged]);
 }
 
-/** The system's words, as a program quotes them, for a reader that has gone: by a pipe, or by a socket that had unread bytes. */
-const readerGone = /Broken pipe|Connection reset by peer/;
+/** What a program prints when its reader closes the pipe or socket early. */
+const brokenPipePattern = /Broken pipe|Connection reset by peer/;
 
-/** Returns `error`, or in its place `image.source` if the bytes of the tar were wrong. */
-function noTar(path: string, error: unknown): unknown {
+/** Maps a tar parse error to `image.source`. */
+function invalidTarError(path: string, error: unknown): unknown {
   if (error instanceof FarmError || isSystemError(error)) return error;
-  return new FarmError('image.source', `${path} is no tar: ${sentence(error)}`, 'name a root directory or a tar of one', error);
+  return new FarmError('image.source', `${path} is not a valid tar: ${errorMessage(error)}`, 'name a root directory or a tar of one', error);
 }
 
-/** Returns the path of `path` from `directory`, if it lies inside. */
-function below(directory: string, path: string): readonly string[] {
-  const way = relative(realpathSync(directory), realpathSync(path));
-  return way === '' || way.split('/')[0] === '..' ? [] : [way];
+function relativeIfInside(directory: string, path: string): readonly string[] {
+  const relativePath = relative(realpathSync(directory), realpathSync(path));
+  return relativePath === '' || relativePath.split('/')[0] === '..' ? [] : [relativePath];
 }
 
-/** Runs a program that writes the tar of a root. `path` names its source in errors, and `fine` are its good exit statuses. Throws as `readRoot` does. */
+/** Runs a program that outputs a tar. `path` is used in messages. Throws like `readRoot`. */
 export async function readProgramTar<T>(
   program: string,
   args: readonly string[],
   path: string,
   signal: AbortSignal,
   consume: (tar: Readable) => Promise<T>,
-  fine: readonly number[] = [0],
+  okStatuses: readonly number[] = [0],
 ): Promise<T> {
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, LC_ALL: 'C' }, signal });
-  const complaints: Buffer[] = [];
-  child.stderr.on('data', (chunk: Buffer) => complaints.push(chunk));
+  const stderrChunks: Buffer[] = [];
+  child.stderr.on('data', (chunk: Buffer) => stderrChunks.push(chunk));
   const ended = once(child, 'close');
   const consumed = consume(child.stdout);
   consumed.catch(() => child.stdout.destroy()); // or the program would wait for ever with a full pipe
@@ -113,14 +109,14 @@ export async function readProgramTar<T>(
   }
   if (result.status === 'rejected' && (result.reason instanceof FarmError || isSystemError(result.reason))) throw result.reason;
   const [code, by] = ending.value;
-  const complaint = Buffer.concat(complaints).toString().trim().slice(-2000);
-  if (result.status === 'rejected' && (by === 'SIGPIPE' || fine.includes(code) || readerGone.test(complaint))) throw noTar(path, result.reason);
-  if (!fine.includes(code)) throw new FarmError('program.failed', `${program} ended with ${by ?? code}:\n  ${complaint}`);
+  const stderrText = Buffer.concat(stderrChunks).toString().trim().slice(-2000);
+  if (result.status === 'rejected' && (by === 'SIGPIPE' || okStatuses.includes(code) || brokenPipePattern.test(stderrText))) throw invalidTarError(path, result.reason);
+  if (!okStatuses.includes(code)) throw new FarmError('program.failed', `${program} exited with ${by ?? code}:\n  ${stderrText}`);
   if (result.status === 'rejected') throw result.reason;
   return result.value;
 }
 
-function beginningOf(path: string): Buffer {
+function readMagic(path: string): Buffer {
   const start = Buffer.alloc(magicBytes);
   const fd = openSync(path, 'r');
   try {

@@ -21,9 +21,8 @@ import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import type { Device, Timestamp } from '../../tree/tree.ts';
 import type { ManifestEntry } from '../formats/mtree.ts';
-import type { Bounds } from './bounds.ts';
+import type { SizeCheck } from './size-limits.ts';
 
-/** Values that every object has. */
 export interface Metadata {
   readonly mode: number;
   readonly uid: number;
@@ -31,60 +30,55 @@ export interface Metadata {
   readonly mtime: Timestamp;
 }
 
-/** Returns these values alone, from an object that may have more: a writer would take everything that it is given. */
+/** Strips other fields, which the writer would otherwise copy into the manifest. */
 export function metadataOf({ mode, uid, gid, mtime }: Metadata): Metadata {
   return { mode, uid, gid, mtime };
 }
 
-/**
- * A root that is being written. If root writes it, the files get their true owners, so that the directory can be chrooted into. If another user writes it, or
- * owns `images/` and so serves it, that user owns all files and may read them. Set-id bits and device nodes are in the manifest only, because on the server
- * they would be a way to become root. Paths are from the root, one character a byte; a path that would leave the directory throws `FarmError` `image.path`.
- */
+/** When run as root, files get their real owners, so the directory works as a chroot. If another user runs it or owns `images/`, that user owns and can read every file. Set-id bits and device nodes are recorded only in the manifest, to prevent privilege escalation on the server. Paths are root-relative, one character per byte; escaping ones throw `FarmError` `image.path`. */
 export class RootWriter {
   private readonly directory: string;
-  /** Owner of all files; undefined to give them their true owners. */
-  private readonly reader: { readonly uid: number; readonly gid: number } | undefined;
+  /** Undefined to keep the real owners. */
+  private readonly forcedOwner: { readonly uid: number; readonly gid: number } | undefined;
   private readonly byPath = new Map<string, ManifestEntry>();
   private lastInode = 0;
   /** Bytes of all files so far. */
   bytes = 0;
 
-  private readonly bounds: Bounds;
+  private readonly checkSize: SizeCheck;
 
-  /** `bounds` throws to end the writing if the root grows too large. */
-  constructor(directory: string, bounds: Bounds = () => {}) {
-    this.bounds = bounds;
+  /** `checkSize` throws if the root grows too large. */
+  constructor(directory: string, checkSize: SizeCheck = () => {}) {
+    this.checkSize = checkSize;
     this.directory = Buffer.from(directory).toString('latin1');
     mkdirSync(directory, { mode: 0o700 });
     const images = join(directory, '../../..'); // this directory is images/NAME/BUILD/root
-    this.reader = [directory, images].map((path) => statSync(path)).find(({ uid }) => uid !== 0);
+    this.forcedOwner = [directory, images].map((path) => statSync(path)).find(({ uid }) => uid !== 0);
   }
 
   private onDisk(path: string): Buffer {
     return Buffer.from(path === '.' ? this.directory : `${this.directory}/${path}`, 'latin1');
   }
 
-  /** Checks a new path. Each directory above it has been made by this writer, so no symlink in the archive can lead a write out of the root. */
-  private claim(path: string): void {
+  /** Every parent must be a directory created by this writer, so symlinks cannot redirect a write outside the root. */
+  private validateNewPath(path: string): void {
     const parent = path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : '.';
     const bad = path.includes('\0') || path.split('/').some((part) => part === '' || part === '.' || part === '..');
     if (bad || this.byPath.has(path)) throw new FarmError('image.path', `${printable(path)} ${bad ? 'is no path' : 'is twice'} in the root file system`);
     if (parent !== '.' && this.byPath.get(parent)?.kind !== 'directory') {
       throw new FarmError(
         'image.path',
-        `${printable(path)} lies in ${printable(parent)}, which is no directory`,
+        `${printable(path)} is in ${printable(parent)}, which is not a directory`,
         'if that is a symlink, write the path that it leads to',
       );
     }
   }
 
   private add(entry: Pick<ManifestEntry, 'path' | 'kind'> & Metadata & Partial<ManifestEntry>): void {
-    this.bounds(this.bytes, this.byPath.size + 1);
+    this.checkSize(this.bytes, this.byPath.size + 1);
     this.byPath.set(entry.path, { size: 0, target: undefined, device: undefined, inode: undefined, sha256: undefined, ...entry });
   }
 
-  /** Returns the entry that was written at a path. */
   entry(path: string): ManifestEntry | undefined {
     return this.byPath.get(path);
   }
@@ -97,31 +91,31 @@ export class RootWriter {
     return this.byPath.has(path);
   }
 
-  /** Adds a directory, or gives one that is there another owner, mode and time, as tar(1) does with one that comes again. */
+  /** Adds a directory or, like tar(1), updates an existing one's metadata. */
   addDirectory(path: string, metadata: Metadata): void {
     if (path !== '.' && this.byPath.get(path)?.kind !== 'directory') {
-      this.claim(path);
+      this.validateNewPath(path);
       mkdirSync(this.onDisk(path), { mode: 0o700 });
     }
     this.add({ ...metadata, path, kind: 'directory' });
   }
 
   async addFile(path: string, metadata: Metadata, content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<void> {
-    this.claim(path);
+    this.validateNewPath(path);
     const hash = createHash('sha256');
     let size = 0;
     const fd = openSync(this.onDisk(path), 'wx', 0o600);
     try {
       for await (const chunk of content) {
-        this.bounds(this.bytes + chunk.length, this.byPath.size);
+        this.checkSize(this.bytes + chunk.length, this.byPath.size);
         hash.update(chunk);
         for (let done = 0; done < chunk.length; ) done += writeSync(fd, chunk, done);
         size += chunk.length;
         this.bytes += chunk.length;
       }
-      const { uid, gid } = this.reader ?? metadata;
+      const { uid, gid } = this.forcedOwner ?? metadata;
       fchownSync(fd, uid, gid);
-      fchmodSync(fd, this.reader === undefined ? metadata.mode & 0o777 : (metadata.mode & 0o777) | 0o600);
+      fchmodSync(fd, this.forcedOwner === undefined ? metadata.mode & 0o777 : (metadata.mode & 0o777) | 0o600);
       futimesSync(fd, metadata.mtime.seconds, metadata.mtime.seconds);
     } finally {
       closeSync(fd);
@@ -130,22 +124,22 @@ export class RootWriter {
   }
 
   addSymlink(path: string, metadata: Metadata, target: string): void {
-    this.claim(path);
+    this.validateNewPath(path);
     symlinkSync(Buffer.from(target, 'latin1'), this.onDisk(path));
-    const { uid, gid } = this.reader ?? metadata;
+    const { uid, gid } = this.forcedOwner ?? metadata;
     lchownSync(this.onDisk(path), uid, gid);
     this.add({ ...metadata, path, kind: 'symlink', size: target.length, target, mode: 0o777 });
   }
 
   /** Adds a device node, fifo or socket, which exists in the manifest only. */
   addSpecial(path: string, metadata: Metadata, kind: 'block' | 'character' | 'fifo' | 'socket', device: Device | undefined): void {
-    this.claim(path);
+    this.validateNewPath(path);
     this.add({ ...metadata, path, kind, device });
   }
 
-  /** Adds a further name of an object that is there already. */
+  /** Adds a hard link. */
   addLink(path: string, to: string): void {
-    this.claim(path);
+    this.validateNewPath(path);
     const first = this.byPath.get(to);
     if (first === undefined || first.kind === 'directory')
       throw new FarmError('image.path', `${printable(path)} is a link to ${printable(to)}, which is not there`);
@@ -171,15 +165,13 @@ export class RootWriter {
     }
   }
 
-  /**
-   * Gives the directories their modes and times, and returns all entries. This comes last, because a mode may forbid writing, and writing changes the times.
-   */
+  /** Applies directory modes and times, and returns all entries. Done last, since a mode may forbid writing and writes change the times. */
   finish(): ManifestEntry[] {
     for (const entry of [...this.byPath.values()].reverse()) {
       if (entry.kind !== 'directory') continue;
-      const { uid, gid } = this.reader ?? entry;
+      const { uid, gid } = this.forcedOwner ?? entry;
       chownSync(this.onDisk(entry.path), uid, gid);
-      chmodSync(this.onDisk(entry.path), this.reader === undefined ? entry.mode & 0o1777 : (entry.mode & 0o1777) | 0o700);
+      chmodSync(this.onDisk(entry.path), this.forcedOwner === undefined ? entry.mode & 0o1777 : (entry.mode & 0o1777) | 0o700);
       utimesSync(this.onDisk(entry.path), entry.mtime.seconds, entry.mtime.seconds);
     }
     return [...this.byPath.values()];

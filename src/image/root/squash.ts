@@ -18,21 +18,20 @@ export interface SquashOptions {
   readonly rootDirectory: string;
   /** Path of the new file, which must not exist yet. */
   readonly output: string;
-  /** Time at which the file system was made, in seconds since 1970. */
+  /** File system creation time, in seconds since 1970. */
   readonly epoch: number;
-  /** Called with the part that is done, 0 to 1. */
+  /** Receives the completed fraction, 0 to 1. */
   readonly onProgress: (fraction: number) => void;
   readonly signal: AbortSignal;
 }
 
-// Level 9 takes 3 s for a root of 340 MB on two cores; 15 takes 13 s and saves two parts in a hundred, and xz takes 31 s and saves six. Blocks of 256 KiB are
-// a compromise: a node reads a whole block for each page, and blocks of a megabyte would save two parts in a hundred.
+// For a 340 MB root on two cores, level 9 takes 3 s; level 15 takes 13 s and saves 2%, xz takes 31 s and saves 6%. 1 MiB blocks would save 2%, but a node reads a whole block per page.
 const compression = ['-comp', 'zstd', '-Xcompression-level', '9', '-b', '262144'];
 
-/** Attributes that squashfs can hold. ACLs (`system.`) are not among them. */
-const keptAttribute = /^(user|trusted|security)\./;
+/** squashfs cannot store ACLs (`system.`). */
+const supportedAttribute = /^(user|trusted|security)\./;
 
-/** Throws `FarmError` `program.missing` if mksquashfs is not installed: better before a build than at its end. */
+/** Call before a build to fail early with `program.missing`. */
 export async function requireSquashTools(): Promise<void> {
   try {
     await run('mksquashfs', ['-version']);
@@ -47,9 +46,7 @@ export async function requireSquashTools(): Promise<void> {
   }
 }
 
-/**
- * Writes `output`. The same entries, contents and epoch give the same bytes, whatever the number of processors. Throws `FarmError` `program.*`, `image.tar`.
- */
+/** Writes `output` reproducibly, regardless of CPU count. Throws `FarmError` `program.*`, `image.tar`. */
 export async function packSquashfs(options: SquashOptions): Promise<void> {
   const { epoch, output, signal } = options;
   const top = options.entries.find(({ path }) => path === '.');
@@ -60,21 +57,21 @@ export async function packSquashfs(options: SquashOptions): Promise<void> {
     signal,
     stdio: ['pipe', 'ignore', 'pipe'],
   });
-  const complaints: Buffer[] = [];
-  child.stderr.on('data', (chunk: Buffer) => complaints.push(chunk));
+  const stderrChunks: Buffer[] = [];
+  child.stderr.on('data', (chunk: Buffer) => stderrChunks.push(chunk));
   const ended = once(child, 'close');
   const fed = pipeline(Readable.from(archive(options), { objectMode: false }), child.stdin);
   const [feeding, ending] = await Promise.allSettled([fed, ended]);
   signal.throwIfAborted();
   if (ending.status === 'rejected') throw ending.reason;
-  // mksquashfs only sees that the archive ended, so the error of this process comes first.
+  // Report our own error first; mksquashfs only sees a truncated archive.
   if (feeding.status === 'rejected' && feeding.reason instanceof FarmError) throw feeding.reason;
   const [code] = ending.value;
-  if (code !== 0) throw new FarmError('program.failed', `mksquashfs ended with ${code}:\n  ${Buffer.concat(complaints).toString().trim().slice(-2000)}`);
+  if (code !== 0) throw new FarmError('program.failed', `mksquashfs exited with ${code}:\n  ${Buffer.concat(stderrChunks).toString().trim().slice(-2000)}`);
   if (feeding.status === 'rejected') throw feeding.reason;
 }
 
-/** Returns the root as a tar: sorted, with the bytes of a hard link at its first name. */
+/** Streams the root as a sorted tar. Hard-linked data is stored under its first name. */
 async function* archive({ entries, attributes, rootDirectory, onProgress }: SquashOptions): AsyncIterable<Buffer> {
   const sorted = [...entries].filter(({ path }) => path !== '.').sort((a, b) => (a.path.replaceAll('/', '\0') < b.path.replaceAll('/', '\0') ? -1 : 1));
   const total = sorted.reduce((sum, { size }) => sum + size, 0);
@@ -102,6 +99,6 @@ async function* archive({ entries, attributes, rootDirectory, onProgress }: Squa
 function tarEntry(entry: ManifestEntry, attributes: ExtendedAttributes | undefined): TarEntry {
   const { path, kind, mode, uid, gid, mtime, target, device } = entry;
   if (kind === 'socket') throw new FarmError('image.tar', `${path} is a socket, which belongs to a running program and not in an image`);
-  const kept = new Map([...(attributes ?? [])].filter(([name]) => keptAttribute.test(name)));
-  return { path, kind, mode, uid, gid, mtime: mtime.seconds, size: kind === 'file' ? entry.size : 0, target, device, attributes: kept };
+  const supported = new Map([...(attributes ?? [])].filter(([name]) => supportedAttribute.test(name)));
+  return { path, kind, mode, uid, gid, mtime: mtime.seconds, size: kind === 'file' ? entry.size : 0, target, device, attributes: supported };
 }

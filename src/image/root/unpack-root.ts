@@ -6,14 +6,14 @@ import { readTar, type StreamedMember } from '../formats/tar-reader.ts';
 import { metadataOf, type RootWriter } from './root-writer.ts';
 
 export interface UnpackOptions {
-  /** Returns the writer that takes a path, and the path there; undefined to leave the path out. */
+  /** Maps an archive path to a writer and destination; undefined skips it. */
   readonly route: (path: string) => { readonly writer: RootWriter; readonly path: string } | undefined;
   /** Called after each entry with the number of entries so far. */
   readonly onEntry: (count: number) => void;
 }
 
 export interface Unpacked {
-  /** Extended attributes by path, which a root by NFSv3 does not have. */
+  /** Extended attributes by path; not available over NFSv3. */
   readonly attributes: ReadonlyMap<string, ExtendedAttributes>;
   /** Sorted paths that have such attributes or ACLs. */
   readonly lost: readonly string[];
@@ -24,20 +24,20 @@ export async function unpack(tar: Readable, options: UnpackOptions): Promise<Unp
   const lost: string[] = [];
   const attributes = new Map<string, ExtendedAttributes>();
   const chunks = tar[Symbol.asyncIterator]();
-  const whole = { [Symbol.asyncIterator]: () => ({ next: () => chunks.next() }) }; // stays open behind the archive's end
+  const unclosed = { [Symbol.asyncIterator]: () => ({ next: () => chunks.next() }) }; // stays open after the end marker
   let count = 0;
-  for await (const member of readTar(whole)) {
+  for await (const member of readTar(unclosed)) {
     const path = normalise(member.path);
-    const place = options.route(path);
-    if (place !== undefined) {
-      await put(place.writer, place.path, member, options);
+    const destination = options.route(path);
+    if (destination !== undefined) {
+      await put(destination.writer, destination.path, member, options);
       if (member.attributes.size > 0 || member.acl) lost.push(path);
       if (member.attributes.size > 0) attributes.set(path, member.attributes);
     }
     count += 1;
     options.onEntry(count);
   }
-  for await (const _ of whole); // the bytes that fill up an archive's last record
+  for await (const _ of unclosed); // drain trailing padding
   return { attributes, lost: lost.sort() };
 }
 

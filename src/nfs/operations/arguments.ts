@@ -2,11 +2,11 @@
 // Handles and data are views of the call's buffer, not copies.
 import type { AttributeChange, Device, Name, Timestamp } from '../../tree/tree.ts';
 
-/** A file handle as handles.ts made it, without the zeros that version 2 adds. */
+/** A handle from handles.ts, without NFSv2's zero padding. */
 export type FileHandle = Buffer;
 
 /** diropargs3 */
-export interface NameAt {
+export interface DirOpArgs {
   readonly directory: FileHandle;
   readonly name: Name;
 }
@@ -29,7 +29,7 @@ export interface ReadArguments {
   readonly count: number;
 }
 
-/** stable_how, in the order of its numbers. */
+/** stable_how, indexed by wire value. */
 export const stabilities = ['unstable', 'data', 'file'] as const;
 export type Stability = (typeof stabilities)[number];
 
@@ -41,23 +41,20 @@ export interface WriteArguments {
   readonly data: Buffer;
 }
 
-/**
- * The mode of CREATE, which decides about a name that exists. With `opensSpecial`, an existing device, FIFO or socket is opened for writing; without, it is
- * refused with EXIST, as everything that is not a file.
- */
+/** createhow3. With `opensSpecial`, an existing device, FIFO or socket is opened for writing; otherwise any non-regular file gives EXIST. */
 export type CreateHow =
   | { readonly mode: 'unchecked' | 'guarded'; readonly change: AttributeChange; readonly opensSpecial: boolean }
   | { readonly mode: 'exclusive'; readonly verifier: Buffer };
 
-export interface CreateArguments extends NameAt {
+export interface CreateArguments extends DirOpArgs {
   readonly how: CreateHow;
 }
 
-export interface MkdirArguments extends NameAt {
+export interface MkdirArguments extends DirOpArgs {
   readonly change: AttributeChange;
 }
 
-export interface SymlinkArguments extends NameAt {
+export interface SymlinkArguments extends DirOpArgs {
   readonly change: AttributeChange;
   readonly target: string;
 }
@@ -67,29 +64,29 @@ export type MknodWhat =
   | { readonly kind: 'socket' | 'fifo'; readonly change: AttributeChange }
   | { readonly kind: 'other' };
 
-export interface MknodArguments extends NameAt {
+export interface MknodArguments extends DirOpArgs {
   readonly what: MknodWhat;
 }
 
 export interface RenameArguments {
-  readonly from: NameAt;
-  readonly to: NameAt;
+  readonly from: DirOpArgs;
+  readonly to: DirOpArgs;
 }
 
 export interface LinkArguments {
   readonly file: FileHandle;
-  readonly link: NameAt;
+  readonly link: DirOpArgs;
 }
 
 export interface ReaddirArguments {
   readonly directory: FileHandle;
   readonly cookie: number;
-  /** Largest size of the whole result, in bytes. */
+  /** Maximum result size in bytes. */
   readonly count: number;
 }
 
 export interface ReaddirplusArguments extends ReaddirArguments {
-  /** Largest size of names, ids and cookies together, in bytes. */
+  /** dircount: maximum bytes of names, file ids and cookies. */
   readonly directoryCount: number;
 }
 

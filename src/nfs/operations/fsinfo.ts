@@ -7,7 +7,7 @@ import type { FsinfoResult, FsstatResult, PathconfResult, ServerInfo } from './r
 /** FSF3_LINK, FSF3_SYMLINK, FSF3_HOMOGENEOUS, FSF3_CANSETTIME */
 const properties = 0x01 | 0x02 | 0x08 | 0x10;
 
-/** Most names that an object can have in the trees, as on ext4. */
+/** Maximum hard link count, as on ext4. */
 const linkMax = 65_000;
 
 /** Sizes that clients use by default, in bytes: large enough for full speed, small enough that one reader does not keep the others waiting. */

@@ -1,7 +1,7 @@
 // GETATTR, SETATTR and ACCESS: read, change and check attributes. RFC 1813 3.3.1, 3.3.2, 3.3.4.
 import { isSameTime } from '../../tree/timestamp.ts';
 import type { AttributeChange, Attributes } from '../../tree/tree.ts';
-import { agentGroup, grantedAccess, mayWrite, ruleChange } from '../access.ts';
+import { agentGroup, grantedAccess, mayWrite, checkSetattr } from '../access.ts';
 import { asFile, inspect, modify, type OpenObject, openObject, type Request, refuseUnless, statusFor } from '../request.ts';
 import { Refusal } from '../status.ts';
 import type { AccessArguments, FileHandle, SetattrArguments } from './arguments.ts';
@@ -25,7 +25,7 @@ export function setattr(request: Request, { object: handle, change, guard }: Set
       return {};
     },
     undefined,
-    ({ tree, id, attributes, user }) => (keepsBytes(change, attributes) && mayWrite(attributes, user) ? tree.ready?.(id) : undefined),
+    ({ tree, id, attributes, user }) => (resizeKeepsData(change, attributes) && mayWrite(attributes, user) ? tree.ready?.(id) : undefined),
   );
 }
 
@@ -43,22 +43,22 @@ function withinDefaultAcl({ caller: { credential } }: Request, file: Attributes,
   return isUnfinished && finishes ? { ...change, mode: change.mode & ~acl.withheld() } : change;
 }
 
-/** Returns true for another size with which some bytes of the file stay. */
-function keepsBytes({ size }: AttributeChange, attributes: Attributes): boolean {
+/** Whether the change resizes a file to a nonzero length. */
+function resizeKeepsData({ size }: AttributeChange, attributes: Attributes): boolean {
   return attributes.kind === 'file' && size !== undefined && size > 0 && size !== attributes.size;
 }
 
-/** Changes attributes of the object that `attributes` belong to, which is in the same tree as `object`. Throws a refusal if the user may not. */
-export function applyChange(request: Request, object: OpenObject, attributes: Attributes, asked: AttributeChange): void {
-  if (asked.size !== undefined) {
+/** Applies a SETATTR to `attributes.id` in `object`'s tree. Throws if the user lacks permission. */
+export function applyChange(request: Request, object: OpenObject, attributes: Attributes, requested: AttributeChange): void {
+  if (requested.size !== undefined) {
     asFile({ ...object, attributes });
-    refuseUnless(asked.size <= request.limits.fileSizeMax, 'FBIG');
+    refuseUnless(requested.size <= request.limits.fileSizeMax, 'FBIG');
   }
-  const ruling = ruleChange(attributes, object.user, asked);
-  if ('refused' in ruling) throw new Refusal(ruling.refused);
-  if (Object.keys(ruling.change).length > 0) object.tree.change(attributes.id, ruling.change);
+  const decision = checkSetattr(attributes, object.user, requested);
+  if ('refused' in decision) throw new Refusal(decision.refused);
+  if (Object.keys(decision.change).length > 0) object.tree.change(attributes.id, decision.change);
 }
 
-export function access(request: Request, { object: handle, access: asked }: AccessArguments): AccessResult {
-  return inspect(request, handle, ({ attributes, user, readOnly }) => ({ access: grantedAccess(attributes, user, asked, readOnly) }));
+export function access(request: Request, { object: handle, access: requested }: AccessArguments): AccessResult {
+  return inspect(request, handle, ({ attributes, user, readOnly }) => ({ access: grantedAccess(attributes, user, requested, readOnly) }));
 }

@@ -1,11 +1,11 @@
-// LOOKUP and READLINK: find the object of a name, and read a symlink. RFC 1813 3.3.3, 3.3.5.
+// LOOKUP and READLINK (RFC 1813 3.3.3, 3.3.5).
 import { type Name, type ObjectId, TreeError } from '../../tree/tree.ts';
 import { permits } from '../access.ts';
 import { asDirectory, attributesOf, entryName, handleOf, inspect, type OpenObject, type Request, refuseUnless } from '../request.ts';
-import type { FileHandle, NameAt } from './arguments.ts';
+import type { FileHandle, DirOpArgs } from './arguments.ts';
 import type { LookupResult, ReadlinkResult } from './results.ts';
 
-export function lookup(request: Request, { directory: handle, name }: NameAt): LookupResult {
+export function lookup(request: Request, { directory: handle, name }: DirOpArgs): LookupResult {
   return inspect(request, handle, (object) => {
     const parent = asDirectory(object);
     refuseUnless(permits(parent.attributes, parent.user, 'execute'));
@@ -16,7 +16,7 @@ export function lookup(request: Request, { directory: handle, name }: NameAt): L
   });
 }
 
-/** Returns handle and attributes of the root of the view that is mounted on a name; undefined if none is. */
+/** If `name` is a mount point, returns the mounted root's handle and attributes. */
 function mountedRoot({ state }: Request, parent: OpenObject, name: string) {
   const view = parent.mountedOn?.(parent.id, name);
   if (view === undefined) return undefined;
@@ -34,8 +34,8 @@ function resolve(parent: OpenObject, name: string): ObjectId {
   return parent.tree.lookup(parent.id, entryName(name, 'INVAL'));
 }
 
-/** Returns the object that has a name, or undefined if the name is free. Throws ACCES if the user may not search the directory. */
-export function findName({ tree, id, attributes, user }: OpenObject, name: Name): ObjectId | undefined {
+/** Returns undefined if the entry does not exist. Throws ACCES without search permission. */
+export function lookupEntry({ tree, id, attributes, user }: OpenObject, name: Name): ObjectId | undefined {
   refuseUnless(permits(attributes, user, 'execute'));
   try {
     return tree.lookup(id, name);

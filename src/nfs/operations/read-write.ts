@@ -14,15 +14,15 @@ export function read(request: Request, { file: handle, offset, count }: ReadArgu
     const wanted = Math.min(count, request.limits.transferMax, Math.max(attributes.size - offset, 0));
     if (wanted === 0) return { count: 0, endOfFile: offset >= attributes.size, data: Buffer.alloc(0) };
     const end = offset + wanted;
-    // The bytes after the data are sent as padding and must be zeros. In the cache that is so at the end of the file; elsewhere only if no padding is needed.
+    // XDR padding must be zeros, so the cache is usable only at end of file or when no padding is needed.
     const cached = end === attributes.size || padding(wanted) === 0 ? tree.cached?.(id) : undefined;
     if (cached !== undefined) return { count: wanted, endOfFile: end === attributes.size, data: cached.subarray(offset, end + padding(wanted)) };
     const { buffers } = request.state;
-    const buffer = buffers.lend(wanted + padding(wanted));
+    const buffer = buffers.acquire(wanted + padding(wanted));
     const got = tree.read(id, offset, buffer.subarray(0, wanted));
     const padded = got + padding(got);
     buffer.fill(0, got, padded);
-    return { count: got, endOfFile: got < wanted || offset + got >= attributes.size, data: buffer.subarray(0, padded), sent: () => buffers.giveBack(buffer) };
+    return { count: got, endOfFile: got < wanted || offset + got >= attributes.size, data: buffer.subarray(0, padded), sent: () => buffers.release(buffer) };
   });
 }
 
@@ -64,7 +64,7 @@ export function write(request: Request, { file: handle, offset, count, stability
   );
 }
 
-/** Commits the whole file, whatever range the call names: RFC 1813 allows to commit more than was asked for. */
+/** Commits the whole file regardless of the range, as RFC 1813 allows. */
 export async function commit(request: Request, { file: handle }: CommitArguments): Promise<CommitResult> {
   const result = await modify(
     request,
@@ -76,6 +76,6 @@ export async function commit(request: Request, { file: handle }: CommitArguments
     },
     ({ tree, id }) => tree.commit(id),
   );
-  // The verifier is read last: it has changed if another call has lost data while this one waited.
+  // Read the verifier last, since a concurrent sync failure may have changed it.
   return result.status === 'OK' ? { ...result, verifier: request.state.verifier.value } : result;
 }

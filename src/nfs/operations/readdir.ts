@@ -6,8 +6,8 @@ import { statusOf } from '../status.ts';
 import type { ReaddirArguments, ReaddirplusArguments } from './arguments.ts';
 import type { ListedEntry, ListResult } from './results.ts';
 
-/** Largest result, in bytes: some 1500 entries with attributes. All other calls wait for the few milliseconds that it takes. */
-const listMax = 256 * 1024;
+/** About 1500 entries with attributes, which block other calls for a few milliseconds. */
+const maxListingBytes = 256 * 1024;
 
 /** Sizes of a listing's parts on the wire, in bytes; they differ by version. */
 export interface ListLayout {
@@ -18,16 +18,16 @@ export interface ListLayout {
   readonly objectBytes: number;
 }
 
-interface Bounds {
-  /** Largest size of the whole result, in bytes. */
+interface ListLimits {
+  /** maxcount, in bytes. */
   readonly total: number;
-  /** Largest size of names, ids and cookies together, in bytes; the first entry is returned in any case. */
+  /** dircount, in bytes. The first entry is always returned. */
   readonly names: number;
 }
 
 export function readdir(layout: ListLayout) {
   return (request: Request, { directory: handle, cookie, count }: ReaddirArguments): ListResult =>
-    inspect(request, handle, (object) => list(request, object, cookie, { total: count, names: listMax }, layout, false));
+    inspect(request, handle, (object) => list(request, object, cookie, { total: count, names: maxListingBytes }, layout, false));
 }
 
 export function readdirplus(layout: ListLayout) {
@@ -35,13 +35,13 @@ export function readdirplus(layout: ListLayout) {
     inspect(request, handle, (object) => list(request, object, cookie, { total: count, names: directoryCount }, layout, true));
 }
 
-function list(request: Request, object: OpenObject, cookie: number, bounds: Bounds, layout: ListLayout, plus: boolean) {
+function list(request: Request, object: OpenObject, cookie: number, bounds: ListLimits, layout: ListLayout, plus: boolean) {
   const parent = asDirectory(object);
   refuseUnless(permits(parent.attributes, parent.user, 'read'));
   refuseUnless(Number.isSafeInteger(cookie), 'BAD_COOKIE');
   // A user who may read but not search a directory gets names without attributes and handles.
   const withObjects = plus && permits(parent.attributes, parent.user, 'execute');
-  const limit = Math.min(bounds.total, listMax, request.limits.transferMax);
+  const limit = Math.min(bounds.total, maxListingBytes, request.limits.transferMax);
   const entries: ListedEntry[] = [];
   let total = layout.frameBytes;
   let names = 0;
@@ -54,18 +54,15 @@ function list(request: Request, object: OpenObject, cookie: number, bounds: Boun
       return { entries, endOfDirectory: false };
     }
     const { name, id, cookie: resume } = entry;
-    const isItself = parent.mountedOn === undefined || name === '.' || name === '..' || parent.mountedOn(parent.id, name) === undefined;
-    const more = withObjects && isItself ? described(request, parent, id) : undefined;
+    const isNotMountPoint = parent.mountedOn === undefined || name === '.' || name === '..' || parent.mountedOn(parent.id, name) === undefined;
+    const more = withObjects && isNotMountPoint ? handleAndAttributes(request, parent, id) : undefined;
     entries.push({ name, id, cookie: resume, object: more });
   }
   return { entries, endOfDirectory: true };
 }
 
-/**
- * Returns attributes and file handle of an entry. Undefined if the object was removed since the directory was read: both are optional (RFC 1813 3.3.17),
- * and the listing must not fail for one entry.
- */
-function described(request: Request, parent: OpenObject, id: ObjectId): ListedEntry['object'] {
+/** Returns undefined if the entry was removed meanwhile. Both fields are optional (RFC 1813 3.3.17), so the listing still succeeds. */
+function handleAndAttributes(request: Request, parent: OpenObject, id: ObjectId): ListedEntry['object'] {
   try {
     return { attributes: attributesOf(parent, id), handle: handleOf(request, parent, id) };
   } catch (error) {

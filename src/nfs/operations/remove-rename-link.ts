@@ -1,60 +1,57 @@
-// REMOVE, RMDIR, RENAME and LINK: remove, change and add names. RFC 1813 3.3.12 to 3.3.15.
+// REMOVE, RMDIR, RENAME and LINK (RFC 1813 3.3.12 to 3.3.15).
 import type { Attributes } from '../../tree/tree.ts';
-import { mayChangeNames, mayRemove, permits } from '../access.ts';
+import { mayModifyDirectory, mayRemove, permits } from '../access.ts';
 import type { FileAttributes, Wcc } from '../attributes.ts';
 import {
   asDirectory,
   attributesOf,
   entryName,
   modify,
-  noteDone,
+  recordCompleted,
   type OpenObject,
-  openToChange,
+  openForWrite,
   type Request,
   refuseUnless,
   statusFor,
   waitForDisk,
-  wasDone,
+  completedBeforeRestart,
   wccOf,
 } from '../request.ts';
-import type { LinkArguments, NameAt, RenameArguments } from './arguments.ts';
-import { findName } from './lookup.ts';
+import type { LinkArguments, DirOpArgs, RenameArguments } from './arguments.ts';
+import { lookupEntry } from './lookup.ts';
 import type { ChangeResult, LinkResult, RenameResult } from './results.ts';
 
-export function remove(request: Request, { directory: handle, name }: NameAt): Promise<ChangeResult> {
+export function remove(request: Request, { directory: handle, name }: DirOpArgs): Promise<ChangeResult> {
   return modify(request, handle, (object) => {
     const parent = asDirectory(object);
-    if (isGoneByThisCall(request, parent, name)) return {};
-    removable(parent, entryName(name, 'INVAL'));
+    if (isRetransmittedRemove(request, parent, name)) return {};
+    checkMayDelete(parent, entryName(name, 'INVAL'));
     parent.tree.remove(parent.id, name);
-    noteDone(request);
+    recordCompleted(request);
     return {};
   });
 }
 
-export function rmdir(request: Request, { directory: handle, name }: NameAt): Promise<ChangeResult> {
+export function rmdir(request: Request, { directory: handle, name }: DirOpArgs): Promise<ChangeResult> {
   return modify(request, handle, (object) => {
     const parent = asDirectory(object);
-    if (isGoneByThisCall(request, parent, name)) return {};
-    removable(parent, entryName(name, 'INVAL'));
+    if (isRetransmittedRemove(request, parent, name)) return {};
+    checkMayDelete(parent, entryName(name, 'INVAL'));
     parent.tree.removeDirectory(parent.id, name);
-    noteDone(request);
+    recordCompleted(request);
     return {};
   });
 }
 
-function isGoneByThisCall(request: Request, parent: OpenObject, name: string): boolean {
-  return wasDone(request) && findName(parent, entryName(name, 'INVAL')) === undefined;
+function isRetransmittedRemove(request: Request, parent: OpenObject, name: string): boolean {
+  return completedBeforeRestart(request) && lookupEntry(parent, entryName(name, 'INVAL')) === undefined;
 }
 
-/**
- * Returns the attributes of the object whose name is to be removed. Throws ACCES if the user may not change the directory, and PERM if the directory is
- * sticky and the user owns neither the directory nor the object.
- */
-function removable(parent: OpenObject, name: string): Attributes {
+/** Returns the entry's attributes. Throws ACCES without permission on the directory, or PERM if its sticky bit forbids removal. */
+function checkMayDelete(parent: OpenObject, name: string): Attributes {
   refuseUnless(permits(parent.attributes, parent.user, 'execute'));
   const object = parent.tree.attributes(parent.tree.lookup(parent.id, name));
-  refuseUnless(mayChangeNames(parent.attributes, parent.user));
+  refuseUnless(mayModifyDirectory(parent.attributes, parent.user));
   refuseUnless(mayRemove(parent.attributes, object, parent.user), 'PERM');
   return object;
 }
@@ -64,8 +61,8 @@ export async function rename(request: Request, args: RenameArguments): Promise<R
   let to: OpenObject | undefined;
   let wcc: { readonly from: Wcc; readonly to: Wcc } | undefined;
   try {
-    from = openToChange(request, args.from.directory);
-    to = openToChange(request, args.to.directory);
+    from = openForWrite(request, args.from.directory);
+    to = openForWrite(request, args.to.directory);
     move(request, asDirectory(from), args.from.name, asDirectory(to), args.to.name);
     wcc = { from: wccOf(request, from), to: wccOf(request, to) };
     await waitForDisk(request, from.tree.stable());
@@ -77,15 +74,15 @@ export async function rename(request: Request, args: RenameArguments): Promise<R
 
 function move(request: Request, from: OpenObject, name: string, to: OpenObject, newName: string): void {
   refuseUnless(sameView(from, to), 'XDEV');
-  if (isGoneByThisCall(request, from, name)) return;
-  const object = removable(from, entryName(name, 'INVAL'));
-  const replaced = findName(to, entryName(newName, 'EXIST'));
-  refuseUnless(mayChangeNames(to.attributes, to.user));
+  if (isRetransmittedRemove(request, from, name)) return;
+  const object = checkMayDelete(from, entryName(name, 'INVAL'));
+  const replaced = lookupEntry(to, entryName(newName, 'EXIST'));
+  refuseUnless(mayModifyDirectory(to.attributes, to.user));
   if (replaced !== undefined) refuseUnless(mayRemove(to.attributes, to.tree.attributes(replaced), to.user), 'PERM');
-  // A directory that moves gets another `..`, which is a change of the directory itself.
+  // Moving a directory rewrites its `..`, which needs write permission.
   if (object.kind === 'directory' && from.id !== to.id) refuseUnless(permits(object, from.user, 'write'));
   from.tree.rename(from.id, name, to.id, newName);
-  noteDone(request);
+  recordCompleted(request);
 }
 
 function sameView({ fsid: one }: OpenObject, { fsid: other }: OpenObject): boolean {
@@ -97,8 +94,8 @@ export async function link(request: Request, args: LinkArguments): Promise<LinkR
   let parent: OpenObject | undefined;
   let changed: { readonly attributes: FileAttributes; readonly wcc: Wcc } | undefined;
   try {
-    object = openToChange(request, args.file);
-    parent = openToChange(request, args.link.directory);
+    object = openForWrite(request, args.file);
+    parent = openForWrite(request, args.link.directory);
     addLink(request, object, asDirectory(parent), args.link.name);
     changed = { attributes: attributesOf(object, object.id), wcc: wccOf(request, parent) };
     await waitForDisk(request, parent.tree.stable());
@@ -111,10 +108,10 @@ export async function link(request: Request, args: LinkArguments): Promise<LinkR
 function addLink(request: Request, object: OpenObject, parent: OpenObject, name: string): void {
   refuseUnless(sameView(object, parent), 'XDEV');
   refuseUnless(object.attributes.kind !== 'directory', 'ISDIR');
-  const existing = findName(parent, entryName(name, 'EXIST'));
-  if (existing === object.id && wasDone(request)) return;
+  const existing = lookupEntry(parent, entryName(name, 'EXIST'));
+  if (existing === object.id && completedBeforeRestart(request)) return;
   refuseUnless(existing === undefined, 'EXIST');
-  refuseUnless(mayChangeNames(parent.attributes, parent.user));
+  refuseUnless(mayModifyDirectory(parent.attributes, parent.user));
   parent.tree.link(object.id, parent.id, name);
-  noteDone(request);
+  recordCompleted(request);
 }

@@ -1,15 +1,15 @@
-// Results of the operations: those of NFS version 3, RFC 1813 3.3. Version 2 writes a part of them.
+// NFSv3 result types (RFC 1813 3.3). NFSv2 encodes a subset.
 import type { Name, ObjectId, Space } from '../../tree/tree.ts';
 import type { FileAttributes, Wcc } from '../attributes.ts';
 import type { Outcome } from '../status.ts';
 import type { FileHandle, Stability } from './arguments.ts';
 
-/** post_op_attr: attributes of the object that the call was about; undefined if the object was not found. */
+/** post_op_attr; undefined if the object was not found. */
 export interface WithAttributes {
   readonly attributes: FileAttributes | undefined;
 }
 
-/** wcc_data of the object that the call changed or wanted to change. */
+/** wcc_data of the call's target. */
 export interface WithWcc {
   readonly wcc: Wcc;
 }

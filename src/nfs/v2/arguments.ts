@@ -1,11 +1,11 @@
-// Reads the arguments of the procedures of NFS version 2 and converts them to those of version 3. RFC 1094 2.2.
+// Decodes NFSv2 arguments into their NFSv3 form (RFC 1094 2.2).
 import type { ByteReader } from '../../base/bytes.ts';
 import { readFixedOpaque, readOpaque, readString } from '../../rpc/xdr.ts';
 import type {
   FileHandle,
   LinkArguments,
   MkdirArguments,
-  NameAt,
+  DirOpArgs,
   ReadArguments,
   ReaddirArguments,
   RenameArguments,
@@ -13,23 +13,23 @@ import type {
   SymlinkArguments,
   WriteArguments,
 } from '../operations/arguments.ts';
-import { type NewAttributes, readNewAttributes } from './attributes.ts';
-import { bareHandle, filledBytes } from './handle.ts';
+import { type Sattr, readSattr } from './attributes.ts';
+import { unpadHandle, v2HandleBytes } from './handle.ts';
 
-/** NFS_MAXDATA: most bytes of one READ, WRITE or listing. */
+/** NFS_MAXDATA: maximum bytes per READ, WRITE or READDIR. */
 export const transferMax = 8192;
 
 export function readHandle(reader: ByteReader): FileHandle {
-  return bareHandle(readFixedOpaque(reader, filledBytes));
+  return unpadHandle(readFixedOpaque(reader, v2HandleBytes));
 }
 
-/** Reads diropargs with a name of any length, so that a name that is too long is answered with NAMETOOLONG and not as a broken call. */
-export function readNameAt(reader: ByteReader): NameAt {
+/** Accepts any name length, so an overlong name gets NAMETOOLONG instead of GARBAGE_ARGS. */
+export function readDirOpArgs(reader: ByteReader): DirOpArgs {
   return { directory: readHandle(reader), name: readString(reader, reader.left) };
 }
 
 export function readSetattr(reader: ByteReader): SetattrArguments {
-  return { object: readHandle(reader), change: readNewAttributes(reader).change, guard: undefined };
+  return { object: readHandle(reader), change: readSattr(reader).change, guard: undefined };
 }
 
 export function readRead(reader: ByteReader): ReadArguments {
@@ -38,7 +38,7 @@ export function readRead(reader: ByteReader): ReadArguments {
   return args;
 }
 
-/** Reads a WRITE, whose data must be on disk before the reply (2.2.9). */
+/** NFSv2 writes are always synchronous (2.2.9). */
 export function readWrite(reader: ByteReader): WriteArguments {
   const file = readHandle(reader);
   reader.u32(); // beginoffset, unused like totalcount
@@ -48,28 +48,28 @@ export function readWrite(reader: ByteReader): WriteArguments {
   return { file, offset, count: data.length, stability: 'file', data };
 }
 
-export interface Create2Arguments extends NameAt {
-  readonly attributes: NewAttributes;
+export interface Create2Arguments extends DirOpArgs {
+  readonly attributes: Sattr;
 }
 
 export function readCreate(reader: ByteReader): Create2Arguments {
-  return { ...readNameAt(reader), attributes: readNewAttributes(reader) };
+  return { ...readDirOpArgs(reader), attributes: readSattr(reader) };
 }
 
 export function readMkdir(reader: ByteReader): MkdirArguments {
-  return { ...readNameAt(reader), change: readNewAttributes(reader).change };
+  return { ...readDirOpArgs(reader), change: readSattr(reader).change };
 }
 
 export function readSymlink(reader: ByteReader): SymlinkArguments {
-  return { ...readNameAt(reader), target: readString(reader, reader.left), change: readNewAttributes(reader).change };
+  return { ...readDirOpArgs(reader), target: readString(reader, reader.left), change: readSattr(reader).change };
 }
 
 export function readRename(reader: ByteReader): RenameArguments {
-  return { from: readNameAt(reader), to: readNameAt(reader) };
+  return { from: readDirOpArgs(reader), to: readDirOpArgs(reader) };
 }
 
 export function readLink(reader: ByteReader): LinkArguments {
-  return { file: readHandle(reader), link: readNameAt(reader) };
+  return { file: readHandle(reader), link: readDirOpArgs(reader) };
 }
 
 export function readReaddir(reader: ByteReader): ReaddirArguments {

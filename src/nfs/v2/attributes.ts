@@ -1,27 +1,26 @@
-// Writes and reads attributes in the form of NFS version 2: fattr and sattr of RFC 1094 2.3.5 and 2.3.6.
-// Where the RFC leaves something open, this follows the clients of Sun and Linux.
+// NFSv2 fattr and sattr (RFC 1094 2.3.5, 2.3.6). Follows the Sun and Linux clients where the RFC is silent.
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { WireError } from '../../base/errors.ts';
 import type { AttributeChange, Device, Kind, Timestamp } from '../../tree/tree.ts';
 import { allocatedBytes, blockBytes, type FileAttributes, permissionBits, wireSeconds } from '../attributes.ts';
 
-/** Largest size of a file, in bytes: version 2 has 32 bits for it. */
+/** NFSv2 sizes are 32 bits. */
 export const fileSizeMax = 0xffff_ffff;
 
-/** Value of a word of sattr that leaves the attribute as it is. In the mode, some clients send only its lower 16 bits. */
+/** The sattr value for "do not change". For the mode, some clients send only the low 16 bits. */
 const absent = 0xffff_ffff;
 const absentMode = 0xffff;
 
 /** Unit of `blocks` in fattr, in bytes. */
 const sectorBytes = 512;
 
-const microsecondsMax = 999_999;
+const maxMicroseconds = 999_999;
 
-/** Value of a time's microseconds that means "the server's time". Sun introduced it; Linux and all BSDs do the same. */
+/** Means "use the server's time": a Sun convention, followed by Linux and the BSDs. */
 const nowMicroseconds = 1_000_000;
 
-/** S_IFMT and its values: the mode in fattr and sattr also contains the object's kind. */
-const kindBits = 0o170_000;
+/** S_IFMT and its values: the mode in fattr and sattr includes the file type. */
+const fileTypeMask = 0o170_000;
 const kindModes: Readonly<Record<Kind, number>> = {
   fifo: 0o010_000,
   character: 0o020_000,
@@ -55,10 +54,7 @@ export function writeFileAttributes(writer: ByteWriter, { fsid, attributes }: Fi
   }
 }
 
-/**
- * Combines owner and generation into the 32 bits of a file system id. Clients compare it between neighbouring objects to notice mounts on the server. The
- * factor is odd, so that two owners of one generation never get the same id.
- */
+/** Folds owner and generation into a 32-bit fsid, which clients compare to detect mount points. The odd factor keeps owners of one generation distinct. */
 function foldedFsid({ owner, generation }: FileAttributes['fsid']): number {
   return (Math.imul(owner, 0x9e37_79b1) ^ generation) >>> 0;
 }
@@ -71,25 +67,25 @@ function encodeDevice({ major, minor }: Device): number {
   return ((minor & 0xff) | ((major & 0xfff) << 8) | ((minor & 0xf_ff00) << 12)) >>> 0;
 }
 
-export function decodeDevice(word: number): Device {
-  return { major: (word >>> 8) & 0xfff, minor: (word & 0xff) | ((word >>> 12) & 0xf_ff00) };
+export function decodeDevice(readOptionalWord: number): Device {
+  return { major: (readOptionalWord >>> 8) & 0xfff, minor: (readOptionalWord & 0xff) | ((readOptionalWord >>> 12) & 0xf_ff00) };
 }
 
-/** The contents of sattr: the change, and the kind of object in its mode, which CREATE needs. */
-export interface NewAttributes {
+/** A decoded sattr, including the file type that CREATE needs. */
+export interface Sattr {
   readonly change: AttributeChange;
-  /** Kind in the mode; undefined if it has none, `other` if the bits mean no known kind. */
+  /** undefined if the mode has no type bits, `other` if they are unknown. */
   readonly kind: Kind | 'other' | undefined;
 }
 
-export function readNewAttributes(reader: ByteReader): NewAttributes {
-  const mode = word(reader, absentMode);
-  const uid = word(reader);
-  const gid = word(reader);
-  const size = word(reader);
+export function readSattr(reader: ByteReader): Sattr {
+  const mode = readOptionalWord(reader, absentMode);
+  const uid = readOptionalWord(reader);
+  const gid = readOptionalWord(reader);
+  const size = readOptionalWord(reader);
   const atime = readTime(reader);
   const mtime = readTime(reader);
-  const kindOfMode = (mode ?? 0) & kindBits;
+  const kindOfMode = (mode ?? 0) & fileTypeMask;
   const kind = kindOfMode === 0 ? undefined : (kinds.find((name) => kindModes[name] === kindOfMode) ?? 'other');
   const change = {
     ...(mode !== undefined && { mode: mode & permissionBits }),
@@ -105,7 +101,7 @@ export function readNewAttributes(reader: ByteReader): NewAttributes {
 
 const kinds = ['fifo', 'character', 'directory', 'block', 'file', 'symlink', 'socket'] as const;
 
-function word(reader: ByteReader, alsoAbsent = absent): number | undefined {
+function readOptionalWord(reader: ByteReader, alsoAbsent = absent): number | undefined {
   const value = reader.u32();
   return value === absent || value === alsoAbsent ? undefined : value;
 }
@@ -116,6 +112,6 @@ function readTime(reader: ByteReader): Timestamp | 'now' | undefined {
   const microseconds = reader.u32();
   if (seconds === absent || microseconds === absent) return undefined;
   if (microseconds === nowMicroseconds) return 'now';
-  if (microseconds > microsecondsMax) throw new WireError('nfs.time', at, `${microseconds} microseconds in a second`);
+  if (microseconds > maxMicroseconds) throw new WireError('nfs.time', at, `${microseconds} microseconds in a second`);
   return { seconds, nanoseconds: microseconds * 1000 };
 }

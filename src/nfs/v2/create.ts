@@ -1,26 +1,24 @@
-// CREATE of NFS version 2, which also makes devices, FIFOs and sockets.
-// The mode has the object's kind, and the size a device's number.
-// RFC 1094 2.2.10 describes files only; the rest follows SunOS, as clients and servers of Linux do.
+// NFSv2 CREATE, which also creates devices, FIFOs and sockets: the mode carries the file type, and the size the device number. RFC 1094 2.2.10 covers only files; the rest follows SunOS and Linux.
 import type { MknodWhat } from '../operations/arguments.ts';
 import { create, mknod } from '../operations/create.ts';
 import type { CreateResult } from '../operations/results.ts';
 import type { Request } from '../request.ts';
 import type { Create2Arguments } from './arguments.ts';
-import { decodeDevice, type NewAttributes } from './attributes.ts';
+import { decodeDevice, type Sattr } from './attributes.ts';
 
 export function create2(request: Request, { directory, name, attributes }: Create2Arguments): Promise<CreateResult> {
   const { kind, change } = attributes;
-  if (kind !== undefined && kind !== 'file') return mknod(request, { directory, name, what: special(attributes) });
-  // IRIX and SunOS send no kind when a program opens an existing device with O_CREAT.
+  if (kind !== undefined && kind !== 'file') return mknod(request, { directory, name, what: toMknodData(attributes) });
+  // IRIX and SunOS send no file type when opening an existing device with O_CREAT.
   return create(request, { directory, name, how: { mode: 'unchecked', change, opensSpecial: kind === undefined } });
 }
 
-function special({ kind, change: { size, ...change } }: NewAttributes): MknodWhat {
+function toMknodData({ kind, change: { size, ...change } }: Sattr): MknodWhat {
   switch (kind) {
     case 'fifo':
     case 'socket':
       return { kind, change };
-    case 'character': // "If you think you've seen the worst, grok this" (Linux' nfsproc.c): without a number it is a FIFO
+    case 'character': // without a device number this is a FIFO, as in Linux's nfsproc.c
       return size === undefined ? { kind: 'fifo', change } : { kind, change, device: decodeDevice(size) };
     case 'block':
       return { kind, change, device: decodeDevice(size ?? 0) };

@@ -7,14 +7,14 @@ import { lookup, readlink } from '../operations/lookup.ts';
 import { read, readTail, write } from '../operations/read-write.ts';
 import { readdir } from '../operations/readdir.ts';
 import { link, remove, rename, rmdir } from '../operations/remove-rename-link.ts';
-import { onlyOnce, type ProcedureOfServer, procedureMaker, repeatable } from '../procedure.ts';
+import { nonIdempotent, type ProcedureFactory, procedureMaker, idempotent } from '../procedure.ts';
 import type { NfsState } from '../request.ts';
 import {
   readCreate,
   readHandle,
   readLink,
   readMkdir,
-  readNameAt,
+  readDirOpArgs,
   readRead,
   readReaddir,
   readRename,
@@ -25,7 +25,7 @@ import {
 } from './arguments.ts';
 import { fileSizeMax } from './attributes.ts';
 import { create2 } from './create.ts';
-import { listLayout, writeChanged, writeFound, writeGetattr, writeRead, writeReaddir, writeReadlink, writeStatfs, writeStatus } from './results.ts';
+import { listLayout, writeChanged, writeDirOpResult, writeGetattr, writeRead, writeReaddir, writeReadlink, writeStatfs, writeStatus } from './results.ts';
 
 const limits = { fileSizeMax, transferMax } as const;
 const procedure = procedureMaker(() => limits);
@@ -33,25 +33,25 @@ const procedure = procedureMaker(() => limits);
 /** Defines a procedure that does nothing: ROOT was replaced by the MOUNT protocol, and WRITECACHE was never defined (2.2.4, 2.2.8). */
 const obsolete = (name: string): Procedure => ({ name, once: false, run: () => voidBody });
 
-const table: readonly ProcedureOfServer[] = [
+const table: readonly ProcedureFactory[] = [
   /*  0 */ () => nullProcedure,
-  /*  1 */ procedure('GETATTR', repeatable, { read: readHandle, run: getattr, write: writeGetattr }),
-  /*  2 */ procedure('SETATTR', onlyOnce, { read: readSetattr, run: setattr, write: writeChanged }),
+  /*  1 */ procedure('GETATTR', idempotent, { read: readHandle, run: getattr, write: writeGetattr }),
+  /*  2 */ procedure('SETATTR', nonIdempotent, { read: readSetattr, run: setattr, write: writeChanged }),
   /*  3 */ () => obsolete('ROOT'),
-  /*  4 */ procedure('LOOKUP', repeatable, { read: readNameAt, run: lookup, write: writeFound }),
-  /*  5 */ procedure('READLINK', repeatable, { read: readHandle, run: readlink, write: writeReadlink }),
-  /*  6 */ procedure('READ', repeatable, { read: readRead, run: read, write: writeRead, tail: readTail }),
+  /*  4 */ procedure('LOOKUP', idempotent, { read: readDirOpArgs, run: lookup, write: writeDirOpResult }),
+  /*  5 */ procedure('READLINK', idempotent, { read: readHandle, run: readlink, write: writeReadlink }),
+  /*  6 */ procedure('READ', idempotent, { read: readRead, run: read, write: writeRead, tail: readTail }),
   /*  7 */ () => obsolete('WRITECACHE'),
-  /*  8 */ procedure('WRITE', onlyOnce, { read: readWrite, run: write, write: writeChanged }),
-  /*  9 */ procedure('CREATE', onlyOnce, { read: readCreate, run: create2, write: writeFound }),
-  /* 10 */ procedure('REMOVE', onlyOnce, { read: readNameAt, run: remove, write: writeStatus }),
-  /* 11 */ procedure('RENAME', onlyOnce, { read: readRename, run: rename, write: writeStatus }),
-  /* 12 */ procedure('LINK', onlyOnce, { read: readLink, run: link, write: writeStatus }),
-  /* 13 */ procedure('SYMLINK', onlyOnce, { read: readSymlink, run: symlink, write: writeStatus }),
-  /* 14 */ procedure('MKDIR', onlyOnce, { read: readMkdir, run: mkdir, write: writeFound }),
-  /* 15 */ procedure('RMDIR', onlyOnce, { read: readNameAt, run: rmdir, write: writeStatus }),
-  /* 16 */ procedure('READDIR', repeatable, { read: readReaddir, run: readdir(listLayout), write: writeReaddir }),
-  /* 17 */ procedure('STATFS', repeatable, { read: readHandle, run: fsstat, write: writeStatfs }),
+  /*  8 */ procedure('WRITE', nonIdempotent, { read: readWrite, run: write, write: writeChanged }),
+  /*  9 */ procedure('CREATE', nonIdempotent, { read: readCreate, run: create2, write: writeDirOpResult }),
+  /* 10 */ procedure('REMOVE', nonIdempotent, { read: readDirOpArgs, run: remove, write: writeStatus }),
+  /* 11 */ procedure('RENAME', nonIdempotent, { read: readRename, run: rename, write: writeStatus }),
+  /* 12 */ procedure('LINK', nonIdempotent, { read: readLink, run: link, write: writeStatus }),
+  /* 13 */ procedure('SYMLINK', nonIdempotent, { read: readSymlink, run: symlink, write: writeStatus }),
+  /* 14 */ procedure('MKDIR', nonIdempotent, { read: readMkdir, run: mkdir, write: writeDirOpResult }),
+  /* 15 */ procedure('RMDIR', nonIdempotent, { read: readDirOpArgs, run: rmdir, write: writeStatus }),
+  /* 16 */ procedure('READDIR', idempotent, { read: readReaddir, run: readdir(listLayout), write: writeReaddir }),
+  /* 17 */ procedure('STATFS', idempotent, { read: readHandle, run: fsstat, write: writeStatfs }),
 ];
 
 /** Returns the procedures for one server, by number. */

@@ -1,4 +1,4 @@
-// Writes the results of NFS version 2, which contain less than those of version 3. RFC 1094 2.2 and 2.3.
+// Encodes NFSv2 results (RFC 1094 2.2, 2.3).
 import type { ByteWriter } from '../../base/bytes.ts';
 import { padding, writeBool, writeFixedOpaque, writeList, writeString } from '../../rpc/xdr.ts';
 import type { Space } from '../../tree/tree.ts';
@@ -15,20 +15,20 @@ import type {
   ReadResult,
   WriteResult,
 } from '../operations/results.ts';
-import { type Failure, type Outcome, statusNumbers } from '../status.ts';
+import { type ErrorStatus, type Outcome, statusNumbers } from '../status.ts';
 import { transferMax } from './arguments.ts';
 import { writeFileAttributes } from './attributes.ts';
-import { filledHandle } from './handle.ts';
-import { status2 } from './status.ts';
+import { padHandle } from './handle.ts';
+import { toV2Status } from './status.ts';
 
 /** MAXPATHLEN: longest target of a symlink, in bytes. */
 const pathMax = 1024;
 
-/** Smallest block of file systems and clients, in bytes, and the most blocks that a signed word can count. */
-const blockBytesMin = 4096;
-const blocksMax = 0x7fff_ffff;
+/** The block count must fit in a signed 32-bit word. */
+const minBlockBytes = 4096;
+const maxBlocks = 0x7fff_ffff;
 
-/** Sizes of a READDIR result. The frame is status, the end of the list and eof; an entry is the mark before it, fileid, name and cookie. */
+/** READDIR sizes. Frame: status, list terminator, eof. Entry: list marker, fileid, name, cookie. */
 export const listLayout: ListLayout = {
   frameBytes: 4 + 4 + 4,
   entryBytes: (name) => 4 + 4 + 4 + name.length + padding(name.length) + 4,
@@ -39,14 +39,14 @@ type Status = Outcome<unknown>;
 
 /** Writes `stat`, which is the whole result of many procedures. */
 export function writeStatus(writer: ByteWriter, result: Status): void {
-  writer.u32(result.status === 'OK' ? statusNumbers.OK : status2(result.status));
+  writer.u32(result.status === 'OK' ? statusNumbers.OK : toV2Status(result.status));
 }
 
-function writeFailure(writer: ByteWriter, status: Failure): void {
-  writer.u32(status2(status));
+function writeFailure(writer: ByteWriter, status: ErrorStatus): void {
+  writer.u32(toV2Status(status));
 }
 
-/** Writes attrstat. An object that was removed directly after the change has no attributes any more and becomes STALE. */
+/** Writes attrstat, or STALE if the object was removed right after the change. */
 function writeAttributes(writer: ByteWriter, attributes: FileAttributes | undefined): void {
   if (attributes === undefined) writeFailure(writer, 'STALE');
   else {
@@ -67,14 +67,14 @@ export function writeChanged(writer: ByteWriter, result: ChangeResult | WriteRes
 }
 
 /** Writes diropres, the result of LOOKUP, CREATE and MKDIR. */
-export function writeFound(writer: ByteWriter, result: LookupResult | CreateResult): void {
+export function writeDirOpResult(writer: ByteWriter, result: LookupResult | CreateResult): void {
   writeStatus(writer, result);
   if (result.status !== 'OK') return;
-  writeFixedOpaque(writer, filledHandle(result.handle));
+  writeFixedOpaque(writer, padHandle(result.handle));
   writeFileAttributes(writer, result.object);
 }
 
-/** Writes a symlink's target. A target that is too long is an error, because a part of it would lead elsewhere. */
+/** An overlong target is an error, since a truncated one would point elsewhere. */
 export function writeReadlink(writer: ByteWriter, result: ReadlinkResult): void {
   if (result.status !== 'OK') writeFailure(writer, result.status);
   else if (result.target.length > pathMax) writeFailure(writer, 'NAMETOOLONG');
@@ -113,9 +113,9 @@ export function writeStatfs(writer: ByteWriter, result: FsstatResult): void {
   writer.u32(Math.floor(space.freeBytes / bytes)); // bavail: free for users other than root
 }
 
-/** Returns the smallest block size, in bytes, with which the number of blocks fits into its word. */
+/** Returns the smallest block size for which the block count fits. */
 function blockBytes({ totalBytes }: Space): number {
-  let bytes = blockBytesMin;
-  while (totalBytes / bytes > blocksMax) bytes *= 2;
+  let bytes = minBlockBytes;
+  while (totalBytes / bytes > maxBlocks) bytes *= 2;
   return bytes;
 }

@@ -1,4 +1,4 @@
-// Reads the arguments of the procedures of NFS version 3. RFC 1813 3.3.
+// Decodes NFSv3 arguments (RFC 1813 3.3).
 import type { ByteReader } from '../../base/bytes.ts';
 import { readEnum, readHyper, readOpaque, readOptional, readString } from '../../rpc/xdr.ts';
 import {
@@ -11,7 +11,7 @@ import {
   type MkdirArguments,
   type MknodArguments,
   type MknodWhat,
-  type NameAt,
+  type DirOpArgs,
   type ReadArguments,
   type ReaddirArguments,
   type ReaddirplusArguments,
@@ -24,16 +24,16 @@ import {
 import { readAttributeChange, readTime } from './attributes.ts';
 
 /** NFS3_FHSIZE */
-const handleMax = 64;
+const maxHandleBytes = 64;
 /** NFS3_CREATEVERFSIZE, NFS3_COOKIEVERFSIZE */
 const verifierBytes = 8;
 
 export function readHandle(reader: ByteReader): FileHandle {
-  return readOpaque(reader, handleMax);
+  return readOpaque(reader, maxHandleBytes);
 }
 
-/** Reads a directory and a name of any length, so that a name that is too long is answered with NAMETOOLONG and not as a broken call. */
-export function readNameAt(reader: ByteReader): NameAt {
+/** Accepts any name length, so an overlong name gets NAMETOOLONG instead of GARBAGE_ARGS. */
+export function readDirOpArgs(reader: ByteReader): DirOpArgs {
   return { directory: readHandle(reader), name: readString(reader, reader.left) };
 }
 
@@ -60,7 +60,7 @@ export function readWrite(reader: ByteReader): WriteArguments {
 }
 
 export function readCreate(reader: ByteReader): CreateArguments {
-  const at = readNameAt(reader);
+  const at = readDirOpArgs(reader);
   const mode = readEnum(reader, ['unchecked', 'guarded', 'exclusive'] as const);
   const how: CreateHow =
     mode === 'exclusive' ? { mode, verifier: reader.take(verifierBytes) } : { mode, change: readAttributeChange(reader), opensSpecial: false };
@@ -68,19 +68,19 @@ export function readCreate(reader: ByteReader): CreateArguments {
 }
 
 export function readMkdir(reader: ByteReader): MkdirArguments {
-  return { ...readNameAt(reader), change: readAttributeChange(reader) };
+  return { ...readDirOpArgs(reader), change: readAttributeChange(reader) };
 }
 
 export function readSymlink(reader: ByteReader): SymlinkArguments {
-  return { ...readNameAt(reader), change: readAttributeChange(reader), target: readString(reader, reader.left) };
+  return { ...readDirOpArgs(reader), change: readAttributeChange(reader), target: readString(reader, reader.left) };
 }
 
 export function readMknod(reader: ByteReader): MknodArguments {
-  return { ...readNameAt(reader), what: readMknodWhat(reader) };
+  return { ...readDirOpArgs(reader), what: readMknodWhat(reader) };
 }
 
 function readMknodWhat(reader: ByteReader): MknodWhat {
-  // ftype3 by number: 0 is no kind; file, directory and symlink have procedures of their own
+  // Indexed by ftype3. 0 is invalid; files, directories and symlinks have their own procedures.
   const kind = readEnum(reader, ['other', 'other', 'other', 'block', 'character', 'other', 'socket', 'fifo'] as const);
   if (kind === 'other') return { kind };
   const change = readAttributeChange(reader);
@@ -88,11 +88,11 @@ function readMknodWhat(reader: ByteReader): MknodWhat {
 }
 
 export function readRename(reader: ByteReader): RenameArguments {
-  return { from: readNameAt(reader), to: readNameAt(reader) };
+  return { from: readDirOpArgs(reader), to: readDirOpArgs(reader) };
 }
 
 export function readLink(reader: ByteReader): LinkArguments {
-  return { file: readHandle(reader), link: readNameAt(reader) };
+  return { file: readHandle(reader), link: readDirOpArgs(reader) };
 }
 
 export function readReaddir(reader: ByteReader): ReaddirArguments {

@@ -1,4 +1,4 @@
-// Writes and reads attributes in the form of NFS version 3: fattr3, wcc_data and sattr3 of RFC 1813 2.6.
+// NFSv3 fattr3, wcc_data and sattr3 (RFC 1813 2.6).
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { WireError } from '../../base/errors.ts';
 import { readEnum, readHyper, readOptional, writeHyper, writeOptional } from '../../rpc/xdr.ts';
@@ -11,7 +11,7 @@ const kindNumbers: Readonly<Record<Kind, number>> = { file: 1, directory: 2, blo
 /** Size of fattr3, in bytes. */
 export const attributeBytes = 84;
 
-const nanosecondsMax = 999_999_999;
+const maxNanoseconds = 999_999_999;
 
 export function writeFileAttributes(writer: ByteWriter, { fsid, attributes }: FileAttributes): void {
   writer.u32(kindNumbers[attributes.kind]);
@@ -47,7 +47,7 @@ export function readTime(reader: ByteReader): Timestamp {
   const seconds = reader.u32();
   const at = reader.offset;
   const nanoseconds = reader.u32();
-  if (nanoseconds > nanosecondsMax) throw new WireError('nfs.time', at, `${nanoseconds} ns in a second`);
+  if (nanoseconds > maxNanoseconds) throw new WireError('nfs.time', at, `${nanoseconds} ns in a second`);
   return { seconds, nanoseconds };
 }
 
@@ -66,7 +66,7 @@ export function writeWcc(writer: ByteWriter, wcc: Wcc): void {
   writePostAttributes(writer, wcc.after);
 }
 
-/** Reads sattr3. A size that no JavaScript number holds exactly comes out above `Number.MAX_SAFE_INTEGER`. */
+/** Reads sattr3. Sizes too large to represent exactly still exceed `Number.MAX_SAFE_INTEGER`. */
 export function readAttributeChange(reader: ByteReader): AttributeChange {
   const mode = readOptional(reader, (from) => from.u32() & permissionBits);
   const uid = readOptional(reader, (from) => from.u32());

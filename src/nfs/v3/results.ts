@@ -1,4 +1,4 @@
-// Writes the results of NFS version 3: a status, then fields that depend on it. RFC 1813 3.3.
+// Encodes NFSv3 results (RFC 1813 3.3).
 import type { ByteWriter } from '../../base/bytes.ts';
 import { padding, writeBool, writeFixedOpaque, writeHyper, writeList, writeOpaque, writeOptional, writeString } from '../../rpc/xdr.ts';
 import { handleBytes } from '../handles.ts';
@@ -24,7 +24,7 @@ import type {
   WithWcc,
   WriteResult,
 } from '../operations/results.ts';
-import { type Failure, statusNumbers } from '../status.ts';
+import { type ErrorStatus, statusNumbers } from '../status.ts';
 import { attributeBytes, writeFileAttributes, writeFileId, writePostAttributes, writeWcc } from './attributes.ts';
 
 const stableHow: Readonly<Record<Stability, number>> = { unstable: 0, data: 1, file: 2 };
@@ -32,10 +32,7 @@ const stableHow: Readonly<Record<Stability, number>> = { unstable: 0, data: 1, f
 /** The cookie verifier. It never changes, because cookies stay valid while a directory changes (RFC 1813 3.3.16). */
 const cookieVerifier = Buffer.alloc(8);
 
-/**
- * Sizes of a READDIR result. The frame is attributes, verifier, the end of the list and the end-of-directory flag; an entry (entry3) is the mark before it,
- * fileid, name and cookie.
- */
+/** READDIR sizes. Frame: attributes, verifier, list terminator, eof. entry3: list marker, fileid, name, cookie. */
 export const listLayout: ListLayout = {
   frameBytes: 4 + attributeBytes + 8 + 4 + 4,
   entryBytes: (name) => 4 + 8 + 4 + name.length + padding(name.length) + 8,
@@ -43,17 +40,17 @@ export const listLayout: ListLayout = {
   objectBytes: 4 + attributeBytes + 4 + 4 + handleBytes,
 };
 
-function writeStatus(writer: ByteWriter, status: Failure | 'OK'): void {
+function writeStatus(writer: ByteWriter, status: ErrorStatus | 'OK'): void {
   writer.u32(statusNumbers[status]);
 }
 
 /** Writes the status and the attributes (`dir_attributes`, `obj_attributes`) that follow it, whatever the status is. */
-function writeWithAttributes(writer: ByteWriter, result: { readonly status: Failure | 'OK' } & WithAttributes): void {
+function writeWithAttributes(writer: ByteWriter, result: { readonly status: ErrorStatus | 'OK' } & WithAttributes): void {
   writeStatus(writer, result.status);
   writePostAttributes(writer, result.attributes);
 }
 
-function writeWithWcc(writer: ByteWriter, result: { readonly status: Failure | 'OK' } & WithWcc): void {
+function writeWithWcc(writer: ByteWriter, result: { readonly status: ErrorStatus | 'OK' } & WithWcc): void {
   writeStatus(writer, result.status);
   writeWcc(writer, result.wcc);
 }
@@ -183,7 +180,7 @@ export function writePathconf(writer: ByteWriter, result: PathconfResult): void 
   writer.u32(result.linkMax);
   writer.u32(result.nameMax);
   writeBool(writer, true); // no_trunc: a name that is too long is an error
-  writeBool(writer, true); // chown_restricted: only root gives files away
+  writeBool(writer, true); // chown_restricted: only root may change the owner
   writeBool(writer, false); // case_insensitive
   writeBool(writer, true); // case_preserving
 }

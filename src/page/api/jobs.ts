@@ -1,29 +1,29 @@
-// The operations on a job: why it stays, and moving it. Both are questions to the agent of the job's home.
+// API operations on jobs, forwarded to the agent on the job's home node.
 import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
-import { readWhere, readWhy } from '../../cluster/messages/server/jobs.ts';
+import { readNodeReply, readWhyReply } from '../../cluster/messages/server/jobs.ts';
 import type { Node } from '../../farm/config/farm.ts';
-import { actPatience, listPatience } from '../../farm/jobs/jobs.ts';
-import { textShape } from '../shapes.ts';
-import { type Call, nodeNamed, type Operation, order, reading } from './operation.ts';
+import { actionTimeoutMs, listTimeoutMs } from '../../farm/jobs/jobs.ts';
+import { textSchema } from '../schemas.ts';
+import { type Call, nodeNamed, type Operation, postOperation, getOperation } from './operation.ts';
 
-const target = z.strictObject({ node: z.string().optional().describe('absent for the home of the job') });
+const target = z.strictObject({ node: z.string().optional().describe("target node; omit for the job's home node") });
 
 export const jobOperations: readonly Operation[] = [
-  reading({ path: '/jobs/{name}/why', summary: 'What keeps a job where it is: `why` on its home', answer: textShape }, async (call) => ({
-    text: readWhy(await call.api.ask(homeOf(call), { ask: 'why', job: call.name }, listPatience)).join('\n'),
+  getOperation({ path: '/jobs/{name}/why', summary: "List a job's migration blockers (`why` on its home node)", answer: textSchema }, async (call) => ({
+    text: readWhyReply(await call.api.ask(homeOf(call), { ask: 'why', job: call.name }, listTimeoutMs)).join('\n'),
   })),
-  order(
+  postOperation(
     {
       path: '/jobs/{name}/move',
-      summary: 'Moves a job, and answers when it has arrived: `migrate` on its home',
+      summary: 'Migrate a job and wait for completion (`migrate` on its home node)',
       question: target,
       answer: z.object({ node: z.string() }),
     },
     async ({ node }, call) => {
       const { api, name: job } = call;
       const home = homeOf(call);
-      const at = readWhere(await api.ask(home, { ask: 'move', job, node: (node === undefined ? home : nodeNamed(api, node)).id }, actPatience));
+      const at = readNodeReply(await api.ask(home, { ask: 'move', job, node: (node === undefined ? home : nodeNamed(api, node)).id }, actionTimeoutMs));
       return { node: api.live.published.farm.nodes.find(({ id }) => id === at)?.name ?? String(at) };
     },
   ),

@@ -1,4 +1,4 @@
-// Describes the operations as a document of OpenAPI 3.1, from the shapes that check their questions.
+// Generates the OpenAPI 3.1 document from the operations' schemas.
 import * as z from 'zod';
 import { apiPath, type Operation } from './operation.ts';
 
@@ -6,10 +6,10 @@ const failure = z.object({ error: z.object({ code: z.string(), message: z.string
 
 export function openApi(operations: readonly Operation[]): object {
   const paths: Record<string, Record<string, object>> = {};
-  for (const operation of operations) paths[operation.path] = { ...paths[operation.path], [operation.method.toLowerCase()]: described(operation) };
+  for (const operation of operations) paths[operation.path] = { ...paths[operation.path], [operation.method.toLowerCase()]: describeOperation(operation) };
   return {
     openapi: '3.1.0',
-    info: { title: 'farm', version: '1', description: 'A login needs HTTPS, or a request from the server itself. `farm page token` makes a token.' },
+    info: { title: 'farm', version: '1', description: 'Logging in requires HTTPS or a request from the server itself. Create a token with `farm page token`.' },
     servers: [{ url: apiPath }],
     security: [{ token: [] }],
     components: { securitySchemes: { token: { type: 'http', scheme: 'bearer' } }, schemas: { failure: schemaOf(failure) } },
@@ -17,7 +17,7 @@ export function openApi(operations: readonly Operation[]): object {
   };
 }
 
-function described({ method, path, summary, isOpen, question, answer }: Operation): object {
+function describeOperation({ method, path, summary, isOpen, question, answer }: Operation): object {
   const words = path.match(/[a-z]+/g) ?? [];
   return {
     operationId: [method.toLowerCase(), ...words.filter((word) => word !== 'name')].join('-'),
@@ -27,7 +27,7 @@ function described({ method, path, summary, isOpen, question, answer }: Operatio
     ...(question === undefined ? {} : { requestBody: { required: true, content: json(schemaOf(question)) } }),
     responses: {
       200: { description: 'Done', content: answer === 'events' ? { 'text/event-stream': {} } : json(schemaOf(answer)) },
-      default: { description: 'Not done', content: json({ $ref: '#/components/schemas/failure' }) },
+      default: { description: 'Error', content: json({ $ref: '#/components/schemas/failure' }) },
     },
   };
 }
@@ -36,8 +36,8 @@ function json(schema: object): object {
   return { 'application/json': { schema } };
 }
 
-/** Answers are described as inputs too, which leaves room for the fields of later versions. */
-function schemaOf(shape: z.ZodType): object {
-  const { $schema: _, ...schema } = z.toJSONSchema(shape, { io: 'input' });
+/** Responses also use input mode, which permits fields added in later versions. */
+function schemaOf(zodSchema: z.ZodType): object {
+  const { $schema: _, ...schema } = z.toJSONSchema(zodSchema, { io: 'input' });
   return schema;
 }

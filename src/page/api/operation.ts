@@ -1,11 +1,11 @@
-// Defines an operation of the API: its way, its rights, the shapes of its question and answer, and its work.
+// Defines API operations: route, access, request and response schemas, and handler.
 import * as z from 'zod';
-import type { Budget } from '../../base/budget.ts';
+import type { LogBudget } from '../../base/log-budget.ts';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, sentence } from '../../base/errors.ts';
+import { FarmError, errorMessage } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 import type { Log } from '../../base/log.ts';
-import type { HttpAnswer } from '../../boot/http/answers.ts';
+import type { HttpResponse } from '../../boot/http/responses.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
 import type { Node } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
@@ -15,19 +15,19 @@ import type { PageParts } from '../page-parts.ts';
 import type { Passwords } from '../passwords.ts';
 import type { PlanFile } from '../plan-file.ts';
 import type { RecentLog } from '../recent-log.ts';
-import type { RoomMaps } from '../shapes.ts';
+import type { RoomMaps } from '../schemas.ts';
 import type { Login, Tokens } from '../tokens.ts';
 import type { Watchers } from '../watchers.ts';
 
 export const apiPath = '/api/v1';
 
-/** The room as some people see it, and those of them who look on now. */
+/** The room view for one access level, and its subscribers. */
 export interface Audience {
   readonly room: () => RoomMaps;
   readonly watchers: Watchers;
 }
 
-/** Everything that operations work with. */
+/** Context shared by all operations. */
 export interface Api extends PageParts {
   readonly everybody: Audience;
   readonly signedIn: Audience;
@@ -37,8 +37,8 @@ export interface Api extends PageParts {
   readonly planFile: PlanFile;
   readonly lastHour: LastHour;
   readonly recentLog: RecentLog;
-  /** Limits the lines of the log about wrong tokens and passwords, which anybody can send. */
-  refusedLogins: Budget;
+  /** Rate-limits logging of failed logins, which anyone can trigger. */
+  refusedLogins: LogBudget;
   readonly log: Log;
   readonly clock: Clock;
 }
@@ -46,11 +46,11 @@ export interface Api extends PageParts {
 export interface Call {
   readonly api: Api;
   readonly request: HttpRequest;
-  /** The part of the path that stands in place of `{name}`; empty if the operation has none. */
+  /** The `{name}` path parameter, or ''. */
   readonly name: string;
   /** The caller's login and its token; undefined without one. */
   readonly login: (Login & { readonly token: string }) | undefined;
-  /** Headers for the answer, to which the operation may add. */
+  /** Response headers; the handler may add to them. */
   readonly headers: Record<string, string>;
 }
 
@@ -62,54 +62,54 @@ export interface Operation {
   /** True if the operation needs no login. */
   readonly isOpen?: true;
   readonly question?: z.ZodType | undefined;
-  /** The shape of the answer; `events` for a stream of them. */
+  /** Response schema, or `events` for an event stream. */
   readonly answer: z.ZodType | 'events';
-  readonly run: (call: Call) => Promise<HttpAnswer>;
+  readonly run: (call: Call) => Promise<HttpResponse>;
 }
 
-type Head<Answer> = Pick<Operation, 'path' | 'summary' | 'isOpen'> & { readonly answer: z.ZodType<Answer> };
+type Head<Output> = Pick<Operation, 'path' | 'summary' | 'isOpen'> & { readonly answer: z.ZodType<Output> };
 
-export function reading<Answer>(head: Head<Answer>, work: (call: Call) => NoInfer<Answer> | Promise<NoInfer<Answer>>): Operation {
-  return { ...head, method: 'GET', run: async (call) => ({ kind: 'json', value: await work(call) }) };
+export function getOperation<Output>(head: Head<Output>, handler: (call: Call) => NoInfer<Output> | Promise<NoInfer<Output>>): Operation {
+  return { ...head, method: 'GET', run: async (call) => ({ kind: 'json', value: await handler(call) }) };
 }
 
-/** Orders that need a login are logged, and browsers see their effect at once. `isSecret` keeps the question out of the log. */
-export function order<Question extends object, Answer>(
-  head: Head<Answer> & { readonly question: z.ZodType<Question>; readonly isSecret?: true },
-  work: (question: Question, call: Call) => NoInfer<Answer> | Promise<NoInfer<Answer>>,
+/** Authenticated commands are logged and push an immediate update to browsers. `isSecret` omits the body from the log. */
+export function postOperation<Input extends object, Output>(
+  head: Head<Output> & { readonly question: z.ZodType<Input>; readonly isSecret?: true },
+  handler: (question: Input, call: Call) => NoInfer<Output> | Promise<NoInfer<Output>>,
 ): Operation {
-  async function run(call: Call): Promise<HttpAnswer> {
+  async function run(call: Call): Promise<HttpResponse> {
     const { api, request, login } = call;
-    const question = questionOf(request, head.question);
-    const working = (async () => work(question, call))();
+    const question = parseRequestBody(request, head.question);
+    const working = (async () => handler(question, call))();
     if (!head.isOpen) {
-      const refused = await working.then(() => undefined, sentence);
+      const refused = await working.then(() => undefined, errorMessage);
       api.log('info', 'page.order', {
         client: request.client,
         user: login?.user,
         path: request.path,
-        question: head.isSecret ? undefined : brief(question),
+        question: head.isSecret ? undefined : summarizeForLog(question),
         refused,
       });
-      api.signedIn.watchers.look();
+      api.signedIn.watchers.pushUpdate();
     }
     return { kind: 'json', value: await working };
   }
   return { ...head, method: 'POST', run };
 }
 
-/** Writes a question for the log, with its nodes as a set: n[1-500]. */
-function brief(question: object): string {
+/** Folds node names into ranges: n[1-500]. */
+function summarizeForLog(question: object): string {
   const { nodes, ...rest } = { nodes: undefined, ...question };
   return JSON.stringify(Array.isArray(nodes) ? { ...rest, nodes: foldNames(nodes) } : rest).slice(0, 1000);
 }
 
-/** Throws `FarmError` `page.invalid`, and `WireError` for a body that is no JSON. */
-function questionOf<Question>({ headers, body }: HttpRequest, shape: z.ZodType<Question>): Question {
-  const hint = `${apiPath}/openapi.json describes every question`;
-  // A form of another site cannot send this type.
+/** Throws `FarmError` `page.invalid`, or `WireError` for invalid JSON. */
+function parseRequestBody<Input>({ headers, body }: HttpRequest, schema: z.ZodType<Input>): Input {
+  const hint = `${apiPath}/openapi.json describes every request`;
+  // CSRF protection: a cross-site form cannot send this type.
   if (!/^application\/json\s*(;|$)/i.test(headers['content-type'] ?? '')) throw new FarmError('page.invalid', 'the Content-Type is not application/json', hint);
-  const read = readJson(String(body ?? ''), (value) => shape.safeParse(value));
+  const read = readJson(String(body ?? ''), (value) => schema.safeParse(value));
   if (read.success) return read.data;
   const [{ path, message } = { path: [], message: '' }] = read.error.issues;
   throw new FarmError('page.invalid', `${path.join('.') || 'the question'}: ${message}`.slice(0, 300), hint);
@@ -122,4 +122,4 @@ export function nodeNamed({ live }: Api, name: string): Node {
   return node;
 }
 
-export const nothing = z.object({});
+export const emptySchema = z.object({});

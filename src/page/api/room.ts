@@ -1,38 +1,38 @@
-// The operations on the room as a whole: its state, its events, its plan, its last hour and its troubles.
+// Farm-wide API operations: state, events, floor plan, history and problems.
 import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
-import type { HttpAnswer } from '../../boot/http/answers.ts';
+import type { HttpResponse } from '../../boot/http/responses.ts';
 import { storedImages } from '../../farm/images/stored-images.ts';
 import { roomJson } from '../room.ts';
-import { historyShape, placeShape, roomShape, troubleShape } from '../shapes.ts';
-import { type Audience, type Call, nodeNamed, nothing, type Operation, order, reading } from './operation.ts';
+import { historySchema, placeSchema, roomSchema, problemSchema } from '../schemas.ts';
+import { type Audience, type Call, nodeNamed, emptySchema, type Operation, postOperation, getOperation } from './operation.ts';
 
-const findings = z.array(troubleShape);
+const findings = z.array(problemSchema);
 
 export const roomOperations: readonly Operation[] = [
-  reading({ path: '/room', summary: 'Machines, strangers, troubles and jobs', isOpen: true, answer: roomShape }, (call) => roomJson(audienceOf(call).room())),
+  getOperation({ path: '/room', summary: 'Get nodes, unknown machines, problems and jobs', isOpen: true, answer: roomSchema }, (call) => roomJson(audienceOf(call).room())),
   {
     method: 'GET',
     path: '/events',
     isOpen: true,
     answer: 'events',
     run: async (call) => events(call),
-    summary: 'The event `room` once, then each second `change`: the items that have changed, and null for those that are gone',
+    summary: 'Stream one `room` event, then a `change` event every second with the changed items (null if removed)',
   },
-  reading({ path: '/history', summary: 'The last hour of the whole farm', answer: historyShape }, ({ api }) => api.lastHour.ofFarm()),
-  reading({ path: '/doctor', summary: 'The findings of `farm doctor`', answer: findings }, async ({ api }) =>
+  getOperation({ path: '/history', summary: 'Get farm-wide metrics for the last hour', answer: historySchema }, ({ api }) => api.lastHour.ofFarm()),
+  getOperation({ path: '/doctor', summary: 'Run `farm doctor`', answer: findings }, async ({ api }) =>
     readJson((await api.commands.run('doctor', '--json')).out, (value) => findings.parse(value)),
   ),
-  reading({ path: '/images', summary: 'The images that nodes can boot', answer: z.array(z.string()) }, ({ api }) =>
+  getOperation({ path: '/images', summary: 'List bootable images', answer: z.array(z.string()) }, ({ api }) =>
     storedImages(api.live.directory).flatMap(({ name, current }) => (current === undefined ? [] : [name])),
   ),
-  order(
+  postOperation(
     {
       path: '/places',
-      summary: 'Gives machines their places in room.txt',
-      question: z.strictObject({ places: z.record(z.string(), placeShape) }),
-      answer: nothing,
+      summary: 'Set node positions in room.txt',
+      question: z.strictObject({ places: z.record(z.string(), placeSchema) }),
+      answer: emptySchema,
     },
     async ({ places }, { api }) => {
       await api.planFile.place(new Map(Object.entries(places).map(([name, place]) => [nodeNamed(api, name).name, place])));
@@ -45,10 +45,10 @@ function audienceOf({ api, login }: Call): Audience {
   return login === undefined ? api.everybody : api.signedIn;
 }
 
-function events(call: Call): HttpAnswer {
+function events(call: Call): HttpResponse {
   const { api, login, request } = call;
   const { watchers } = audienceOf(call);
-  if (watchers.isFullFor(request.client)) throw new FarmError('page.busy', 'too many browsers look at this farm', 'close one of them');
+  if (watchers.isFullFor(request.client)) throw new FarmError('page.busy', 'too many browsers are connected to this farm', 'close one of them');
   const mayGoOn = (): boolean => login === undefined || api.tokens.find(login.token, api.clock.now()) !== undefined;
-  return { kind: 'events', source: watchers.source({ client: request.client, mayGoOn }) };
+  return { kind: 'events', source: watchers.source({ client: request.client, isAuthorized: mayGoOn }) };
 }

@@ -1,32 +1,31 @@
-// Follows a pointer from its press to its release. A press that does not move stays a click, and Escape gives a drag up.
+// Tracks a pointer drag. A press without movement remains a click; Escape cancels.
 import type { Point } from './layout.ts';
 
-export interface Dragging {
-  /** Called for each move, with the pointer's place in the window. */
+export interface DragHandlers {
+  /** Receives viewport coordinates. */
   readonly move: (at: Point) => void;
   readonly drop: (at: Point) => void;
-  /** Called after a drop, and when the drag is given up. */
+  /** Called after a drop or cancellation. */
   readonly end: () => void;
 }
 
-/** Pixels that the pointer has to move before a press is a drag. */
-const slack = 5;
+const dragThresholdPx = 5;
 
-export function drag(press: PointerEvent, { move, drop, end }: Dragging): void {
+export function drag(press: PointerEvent, { move, drop, end }: DragHandlers): void {
   const listening = new AbortController();
   const { signal } = listening;
-  let hasBegun = false;
+  let isDragging = false;
   const finish = (): void => {
     listening.abort();
     end();
   };
   const moved = ({ clientX: x, clientY: y }: PointerEvent): void => {
-    hasBegun ||= Math.hypot(x - press.clientX, y - press.clientY) > slack;
-    if (hasBegun) move({ x, y });
+    isDragging ||= Math.hypot(x - press.clientX, y - press.clientY) > dragThresholdPx;
+    if (isDragging) move({ x, y });
   };
   const released = ({ clientX: x, clientY: y }: PointerEvent): void => {
-    if (hasBegun) {
-      // The browser sends a click after the release, which would select what lies there.
+    if (isDragging) {
+      // Suppress the click that follows the release, which would change the selection.
       addEventListener('click', (click) => click.stopPropagation(), { capture: true, signal: AbortSignal.timeout(0) });
       drop({ x, y });
     }

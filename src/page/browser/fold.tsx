@@ -1,7 +1,7 @@
-// Parts of the page that ask the server only while they are unfolded.
+// Collapsible sections that fetch data only while open.
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { useAnswer } from './use-answer.ts';
+import { useApi } from './use-api.ts';
 
 export function Fold({ title, children }: { readonly title: string; readonly children: ComponentChildren }) {
   const [isOpen, setOpen] = useState(false);
@@ -13,10 +13,10 @@ export function Fold({ title, children }: { readonly title: string; readonly chi
   );
 }
 
-/** Shows the text that the API has at `path`. With `every`, the text grows at its end, which stays in view unless the reader has scrolled up. */
+/** Shows text from the API. With `every`, polls and follows the end unless the user has scrolled up. */
 export function Printout({ path, every }: { readonly path: string; readonly every?: number }) {
-  const { answer, refusal } = useAnswer<{ text: string }>(path, every);
-  const text = refusal ?? (answer === undefined ? 'The server is being asked …' : answer.text || 'Nothing.');
+  const { answer, refusal } = useApi<{ text: string }>(path, every);
+  const text = refusal ?? (answer === undefined ? 'Loading …' : answer.text || 'Nothing.');
   const [box, isAtEnd] = [useRef<HTMLPreElement>(null), useRef(true)];
   useLayoutEffect(() => {
     if (every !== undefined && isAtEnd.current) box.current?.scrollTo({ top: box.current.scrollHeight });

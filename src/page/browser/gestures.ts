@@ -1,10 +1,10 @@
-// The three drags on the plan: a job to a machine, a machine to a place, and a frame around machines. They draw by themselves, so that no frame waits for the room.
-import type { Place } from '../shapes.ts';
+// Floor plan drags: migrating a job, moving a machine, and rectangle selection. They update the DOM directly rather than wait for a re-render.
+import type { Place } from '../schemas.ts';
 import { drag } from './drag.ts';
-import { between, cell, corner, type Point, placeAt } from './layout.ts';
+import { machinesInRect, cell, corner, type Point, placeAt } from './layout.ts';
 
 export interface Floor {
-  /** The element on which the machines stand. */
+  /** Container of the machine tiles. */
   readonly element: HTMLElement;
   readonly places: () => ReadonlyMap<string, Place>;
 }
@@ -34,9 +34,9 @@ function isIn(element: Element | null, { x, y }: Point): boolean {
 /** `send` gets the machine on which the job is dropped, or undefined for a drop on the edge or beyond the plan. */
 export function dragJob(press: PointerEvent, floor: Floor, home: string, send: (node: string | undefined) => void): void {
   const [held, edge, target] = [mark('held', document.body), mark('edge', document.body), mark('target', document.body)];
-  edge.textContent = `Drop it here, and it goes home to ${home}`;
+  edge.textContent = `Drop here to send the job home to ${home}`;
   const isAtEdge = (at: Point): boolean => isIn(edge, at) || !isIn(floor.element.parentElement, at);
-  const machineAt = (place: Place): string | undefined => between(floor.places(), place, place)[0];
+  const machineAt = (place: Place): string | undefined => machinesInRect(floor.places(), place, place)[0];
   drag(press, {
     move(at) {
       const [inside, goesHome] = [onFloor(floor, at), isAtEdge(at)];
@@ -84,12 +84,12 @@ export function dragFrame(press: PointerEvent, floor: Floor, select: (names: rea
       show(frame, { x: at.x - Math.max(0, width), y: at.y - Math.max(0, height) });
       Object.assign(frame.style, { width: `${Math.abs(width)}px`, height: `${Math.abs(height)}px` });
     },
-    drop: (at) => select(between(floor.places(), placeAt(start), placeAt(onFloor(floor, at)))),
+    drop: (at) => select(machinesInRect(floor.places(), placeAt(start), placeAt(onFloor(floor, at)))),
     end: () => frame.remove(),
   });
 }
 
-/** Returns the number of places that fit side by side into an element. */
+/** Returns how many grid columns fit in an element. */
 export function columnsIn(element: HTMLElement): number {
   return Math.max(1, Math.floor(element.clientWidth / cell.width));
 }

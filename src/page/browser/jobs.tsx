@@ -1,21 +1,21 @@
-// Tells of jobs: beside the pointer, and in the list of a machine, where they can be moved by keys.
-import type { Job, RoomMaps } from '../shapes.ts';
+// Job tooltip, and a machine's job list with keyboard-accessible migration.
+import type { Job, RoomMaps } from '../schemas.ts';
 import { Fold, Printout } from './fold.tsx';
 import { fieldsOf } from './forms.ts';
-import { useAnswer } from './use-answer.ts';
-import { jobName, jobUse } from './words.ts';
+import { useApi } from './use-api.ts';
+import { jobName, jobSummary } from './format.ts';
 
-/** Milliseconds that the pointer rests on a dot before the job's home is asked. */
-const rest = 250;
+/** Delay before querying the job's home node. */
+const hoverDelayMs = 250;
 
 export function JobTip({ id, job, box }: { readonly id: string; readonly job: Job; readonly box: DOMRect }) {
-  const { answer, refusal } = useAnswer<{ text: string }>(`/jobs/${id}/why`, undefined, rest);
+  const { answer, refusal } = useApi<{ text: string }>(`/jobs/${id}/why`, undefined, hoverDelayMs);
   const upright = box.top > innerHeight / 2 ? { bottom: `${innerHeight - box.top + 6}px` } : { top: `${box.bottom + 6}px` };
   return (
     <div class="tip" role="tooltip" style={{ ...upright, left: `max(8px, min(${box.left}px, 100vw - 26rem))` }}>
       <b>{jobName(job)}</b>
-      <p>{jobUse(job)}</p>
-      <pre>{answer?.text ?? refusal ?? 'Its home is being asked …'}</pre>
+      <p>{jobSummary(job)}</p>
+      <pre>{answer?.text ?? refusal ?? 'Querying the home node …'}</pre>
     </div>
   );
 }
@@ -35,7 +35,7 @@ export function Jobs({ name, room, move }: JobsProps) {
       <h3>Jobs</h3>
       {jobs.map(([id, job]) => (
         <Fold key={id} title={`${jobName(job)}, ${id.replace(/-\d+$/, '')}`}>
-          <p>{jobUse(job)}</p>
+          <p>{jobSummary(job)}</p>
           <Printout path={`/jobs/${id}/why`} />
           <form onSubmit={(event) => move(id, fieldsOf(event)('node'))}>
             <label>

@@ -1,5 +1,5 @@
-// The form that logs in, or the way to a connection on which that is safe.
-import type { Session } from '../shapes.ts';
+// Login form, or instructions for getting a secure connection.
+import type { Session } from '../schemas.ts';
 import { fieldsOf } from './forms.ts';
 
 export function Login({ session, signIn }: { readonly session: Session; readonly signIn: (credentials: object) => void }) {
@@ -20,14 +20,14 @@ export function Login({ session, signIn }: { readonly session: Session; readonly
       )}
       {maySignIn && takesPasswords && (
         <form onSubmit={byPassword}>
-          <input name="user" aria-label="Name" placeholder="name on the server" autocomplete="username" autocapitalize="off" required />
+          <input name="user" aria-label="Name" placeholder="user name on the server" autocomplete="username" autocapitalize="off" required />
           <input name="password" aria-label="Password" placeholder="password" type="password" autocomplete="current-password" required />
           <button type="submit">Log in</button>
         </form>
       )}
       {maySignIn && (
         <form onSubmit={(event) => signIn({ token: fieldsOf(event)('token').trim() })}>
-          <input name="token" aria-label="Token" placeholder="token of: farm page token" type="password" autocomplete="off" required />
+          <input name="token" aria-label="Token" placeholder="token from: farm page token" type="password" autocomplete="off" required />
           <button type="submit">Use token</button>
         </form>
       )}

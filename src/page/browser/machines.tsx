@@ -1,13 +1,13 @@
-// Tells of the selected machines, and offers the orders for them.
-import type { Machine, RoomMaps } from '../shapes.ts';
-import { ask } from './ask.ts';
-import { Curves } from './curves.tsx';
+// Details and actions for the selected machines.
+import type { Machine, RoomMaps } from '../schemas.ts';
+import { callApi } from './api-client.ts';
+import { Sparklines } from './sparklines.tsx';
 import { Fold, Printout } from './fold.tsx';
 import { fieldsOf } from './forms.ts';
 import { Jobs } from './jobs.tsx';
-import { type Act, boot, giveImage, namesText, type PowerWord, power } from './orders.ts';
-import { useAnswer } from './use-answer.ts';
-import { clock, counted, moodOf, percent, size, span } from './words.ts';
+import { type Act, boot, setImage, namesText, type PowerAction, power } from './actions.ts';
+import { useApi } from './use-api.ts';
+import { formatTime, pluralize, statusClass, percent, formatBytes, formatDuration } from './format.ts';
 
 interface MachinesProps {
   readonly names: readonly string[];
@@ -30,13 +30,13 @@ export function Machines({ names, room, isSignedIn, act, move, close }: Machines
         </button>
       </h2>
       {machine && <Facts machine={machine} use={room.uses.get(name)} />}
-      {isSignedIn && <Orders names={names} running={names.filter((each) => isRunning(room.machines.get(each)))} act={act} />}
+      {isSignedIn && <MachineActions names={names} running={names.filter((each) => isRunning(room.machines.get(each)))} act={act} />}
       {isSignedIn && machine && (
         <div key={name}>
           <Jobs name={name} room={room} move={move} />
           <h3>The last hour</h3>
-          <Curves path={`/nodes/${name}/history`} />
-          <Insides name={name} act={act} />
+          <Sparklines path={`/nodes/${name}/history`} />
+          <Diagnostics name={name} act={act} />
         </div>
       )}
     </section>
@@ -47,57 +47,57 @@ function Facts({ machine, use }: { readonly machine: Machine; readonly use: Retu
   const { id, stage, since, detail, address, mac, measures, flags, reached = {} } = machine;
   const stages = Object.entries(reached).sort(([, one], [, other]) => one - other);
   const facts = {
-    Stage: since === undefined || stage === 'silent' ? stage : `${stage} since ${clock(since)}`,
+    Stage: since === undefined || stage === 'silent' ? stage : `${stage} since ${formatTime(since)}`,
     Detail: detail,
     Address: [address, mac, `id ${id}`].filter(Boolean).join(', '),
-    Processors: measures && `${counted(measures.cpus, 'processor')}, ${percent(measures.busy)} busy, load ${measures.load}`,
-    Memory: measures && `${size(measures.memory)}, ${percent(measures.memoryUsed)} used`,
+    Processors: measures && `${pluralize(measures.cpus, 'processor')}, ${percent(measures.busy)} busy, load ${measures.load}`,
+    Memory: measures && `${formatBytes(measures.memory)}, ${percent(measures.memoryUsed)} used`,
     Flags: flags.join(', '),
     Image: use?.image,
     'Logged in': use?.people.join(', '),
-    Boot: stages.map(([each, at]) => `${each}\u00a0${span(at - (stages[0]?.[1] ?? at)).replace(' ', '\u00a0')}`).join(' → '),
+    Boot: stages.map(([each, at]) => `${each}\u00a0${formatDuration(at - (stages[0]?.[1] ?? at)).replace(' ', '\u00a0')}`).join(' → '),
   };
   return <dl>{Object.entries(facts).flatMap(([term, text]) => (text ? [<dt key={term}>{term}</dt>, <dd key={`${term}:`}>{text}</dd>] : []))}</dl>;
 }
 
-/** The word of each button, and the question that comes before an order which ends people's work. */
-const switches: readonly (readonly [PowerWord, string, string?])[] = [
+/** Action, label and, for destructive actions, a confirmation warning. */
+const powerButtons: readonly (readonly [PowerAction, string, string?])[] = [
   ['on', 'Switch on'],
-  ['restart', 'Restart', 'Programs that run there end.'],
-  ['shutdown', 'Shut down', 'Programs that run there end.'],
-  ['off', 'Cut power', 'Work that is not saved there is lost.'],
-  ['cycle', 'Reset', 'Work that is not saved there is lost.'],
+  ['restart', 'Restart', 'Running programs will be terminated.'],
+  ['shutdown', 'Shut down', 'Running programs will be terminated.'],
+  ['off', 'Cut power', 'Unsaved work will be lost.'],
+  ['cycle', 'Reset', 'Unsaved work will be lost.'],
 ];
 
 const bootActions = { local: 'its own disk (Windows)', default: 'the farm', memtest: 'a memory test', shell: 'a rescue shell' };
 
 function isRunning(machine: Machine | undefined): boolean {
-  return machine !== undefined && moodOf(machine) !== 'off';
+  return machine !== undefined && statusClass(machine) !== 'off';
 }
 
-function Orders({ names, running, act }: { readonly names: readonly string[]; readonly running: readonly string[]; readonly act: Act }) {
-  const images = useAnswer<readonly string[]>('/images');
+function MachineActions({ names, running, act }: { readonly names: readonly string[]; readonly running: readonly string[]; readonly act: Act }) {
+  const images = useApi<readonly string[]>('/images');
   const who = namesText(names);
-  const switched = (word: PowerWord, label: string, warning: string | undefined): void => {
-    // In a whole room some PCs are off already, and have no agent to ask.
-    const meant = (word === 'shutdown' || word === 'restart') && running.length > 0 ? running : names;
-    const order = `${label}: ${namesText(meant)}`;
-    if (warning === undefined || confirm(`${order}? ${warning}`)) void act(order, power(meant, word));
+  const onPower = (word: PowerAction, label: string, warning: string | undefined): void => {
+    // Skip machines that are already off and have no agent to contact.
+    const targets = (word === 'shutdown' || word === 'restart') && running.length > 0 ? running : names;
+    const title = `${label}: ${namesText(targets)}`;
+    if (warning === undefined || confirm(`${title}? ${warning}`)) void act(title, power(targets, word));
   };
-  const booted = (event: SubmitEvent): void => {
+  const onSetBoot = (event: SubmitEvent): void => {
     const field = fieldsOf(event);
     void act(`Boot: ${who}`, boot(names, field('action'), field('once') !== '' && field('action') !== 'default'));
   };
   return (
     <>
       <p class="buttons">
-        {switches.map(([word, label, warning]) => (
-          <button type="button" key={word} onClick={() => switched(word, label, warning)}>
+        {powerButtons.map(([word, label, warning]) => (
+          <button type="button" key={word} onClick={() => onPower(word, label, warning)}>
             {label}
           </button>
         ))}
       </p>
-      <form onSubmit={booted}>
+      <form onSubmit={onSetBoot}>
         <label>
           Boot{' '}
           <select name="action">
@@ -113,7 +113,7 @@ function Orders({ names, running, act }: { readonly names: readonly string[]; re
         </label>
         <button type="submit">Set boot</button>
       </form>
-      <form onSubmit={(event) => void act(`Image: ${who}`, giveImage(names, fieldsOf(event)('image')))}>
+      <form onSubmit={(event) => void act(`Image: ${who}`, setImage(names, fieldsOf(event)('image')))}>
         <label>
           Image{' '}
           <select name="image" required>
@@ -131,10 +131,10 @@ function Orders({ names, running, act }: { readonly names: readonly string[]; re
   );
 }
 
-function Insides({ name, act }: { readonly name: string; readonly act: Act }) {
+function Diagnostics({ name, act }: { readonly name: string; readonly act: Act }) {
   const path = `/nodes/${name}`;
-  const typed = (event: SubmitEvent & { readonly currentTarget: HTMLFormElement }): void => {
-    const sent = ask(`${path}/console`, { line: fieldsOf(event)('line') }).then(() => '');
+  const onConsoleLine = (event: SubmitEvent & { readonly currentTarget: HTMLFormElement }): void => {
+    const sent = callApi(`${path}/console`, { line: fieldsOf(event)('line') }).then(() => '');
     event.currentTarget.reset();
     void act('', sent);
   };
@@ -143,7 +143,7 @@ function Insides({ name, act }: { readonly name: string; readonly act: Act }) {
       <Fold title="Log">
         <Printout path={`${path}/log`} every={3000} />
       </Fold>
-      <Fold title="The server's answer, and why">
+      <Fold title="DHCP reply">
         <Printout path={`${path}/dhcp`} />
       </Fold>
       <Fold title="Files that differ from the image">
@@ -151,7 +151,7 @@ function Insides({ name, act }: { readonly name: string; readonly act: Act }) {
       </Fold>
       <Fold title="Console in a lab">
         <Printout path={`${path}/console`} every={1000} />
-        <form onSubmit={typed}>
+        <form onSubmit={onConsoleLine}>
           <input name="line" aria-label="A line for the console" autocomplete="off" autocapitalize="off" />
           <button type="submit">Type</button>
         </form>

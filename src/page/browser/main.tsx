@@ -1,10 +1,10 @@
-// Starts the page: logs in with the token of a link, follows the room, and tells the outcome of each order.
+// Web UI entry point: token login, live updates and command notifications.
 import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Session } from '../shapes.ts';
-import { ask, refusalText } from './ask.ts';
+import type { Session } from '../schemas.ts';
+import { callApi, apiErrorText } from './api-client.ts';
 import { Login } from './login.tsx';
-import type { Act } from './orders.ts';
+import type { Act } from './actions.ts';
 import { Room } from './room.tsx';
 import { useRoom } from './use-room.ts';
 
@@ -13,16 +13,16 @@ interface Notice {
   readonly kind: 'doing' | 'done' | 'refused';
 }
 
-/** Milliseconds for which a good outcome is shown. A refusal stays until it is closed. */
-const noticeTime = 6000;
+/** For successes. Errors stay until dismissed. */
+const noticeDurationMs = 6000;
 
-function App({ first, complaint }: { readonly first: Session; readonly complaint: string }) {
+function App({ first, complaint: errorText }: { readonly first: Session; readonly complaint: string }) {
   const [session, setSession] = useState(first);
-  const [notice, setNotice] = useState<Notice>({ text: complaint, kind: 'refused' });
-  // While the server is gone, the banner below says so, and the last session stays.
-  const { room, isLive } = useRoom(session.user, () => void ask<Session>('/session').then(setSession, () => {}));
+  const [notice, setNotice] = useState<Notice>({ text: errorText, kind: 'refused' });
+  // If the server is unreachable, keep the last session; the banner reports the outage.
+  const { room, isLive } = useRoom(session.user, () => void callApi<Session>('/session').then(setSession, () => {}));
   useEffect(() => {
-    const timer = setTimeout(() => notice.kind === 'done' && setNotice({ text: '', kind: 'done' }), noticeTime);
+    const timer = setTimeout(() => notice.kind === 'done' && setNotice({ text: '', kind: 'done' }), noticeDurationMs);
     return () => clearTimeout(timer);
   }, [notice]);
   useEffect(() => {
@@ -32,13 +32,13 @@ function App({ first, complaint }: { readonly first: Session; readonly complaint
     setNotice({ text: doing && `${doing} …`, kind: 'doing' });
     await work.then(
       (text) => setNotice({ text, kind: 'done' }),
-      (error: unknown) => setNotice({ text: refusalText(error), kind: 'refused' }),
+      (error: unknown) => setNotice({ text: apiErrorText(error), kind: 'refused' }),
     );
   };
-  const change = (doing: string, path: string, question: object): void => {
+  const change = (doing: string, path: string, body: object): void => {
     const changed = async (): Promise<string> => {
-      await ask(path, question);
-      setSession(await ask<Session>('/session'));
+      await callApi(path, body);
+      setSession(await callApi<Session>('/session'));
       return '';
     };
     void act(doing, changed());
@@ -63,20 +63,20 @@ function App({ first, complaint }: { readonly first: Session; readonly complaint
   );
 }
 
-/** Logs in with the token behind `#token=`, and takes it out of the address. Returns the server's refusal, or an empty text. */
-async function followLink(): Promise<string> {
+/** Logs in with `#token=` and removes it from the URL. Returns an error message or ''. */
+async function signInFromUrl(): Promise<string> {
   const token = new URLSearchParams(location.hash.slice(1)).get('token');
   if (token === null) return '';
   history.replaceState(null, '', '/');
-  return ask('/session', { token }).then(() => '', refusalText);
+  return callApi('/session', { token }).then(() => '', apiErrorText);
 }
 
 try {
-  const complaint = await followLink();
-  const session = await ask<Session>('/session');
-  render(<App first={session} complaint={session.user === undefined ? complaint : ''} />, document.body);
+  const errorText = await signInFromUrl();
+  const session = await callApi<Session>('/session');
+  render(<App first={session} complaint={session.user === undefined ? errorText : ''} />, document.body);
 } catch (error) {
-  document.body.textContent = refusalText(error);
+  document.body.textContent = apiErrorText(error);
 }
-// A link that is pasted into an open page changes only what stands behind `#`.
+// Pasting a login link into an open tab changes only the fragment.
 addEventListener('hashchange', () => location.reload());

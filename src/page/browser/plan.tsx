@@ -1,17 +1,17 @@
-// Draws the room as a plan, and takes the clicks, drags and keys on it.
+// Renders the floor plan and handles pointer and keyboard input.
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { Job, Place, RoomMaps } from '../shapes.ts';
+import type { Job, Place, RoomMaps } from '../schemas.ts';
 import { columnsIn, dragFrame, dragJob, dragMachine, type Floor } from './gestures.ts';
 import { JobTip } from './jobs.tsx';
-import { afterPutting, arranged, cell, corner, dotCorner, dotsMax, extent, neighbour } from './layout.ts';
+import { placesAfterDrop, assignPlaces, cell, corner, dotCorner, maxDots, extent, neighbour } from './layout.ts';
 import { Dot, Tile } from './tile.tsx';
-import { jobName } from './words.ts';
+import { jobName } from './format.ts';
 
 interface PlanProps {
   readonly room: RoomMaps;
   readonly selected: readonly string[];
   readonly isArranging: boolean;
-  /** The jobs whose moves this page has ordered, until the server answers. */
+  /** Jobs with a pending migration request from this tab. */
   readonly moving: ReadonlySet<string>;
   readonly select: (names: readonly string[]) => void;
   readonly put: (places: ReadonlyMap<string, Place>) => void;
@@ -25,18 +25,18 @@ const arrows: Readonly<Record<string, Place>> = {
   ArrowDown: { column: 0, row: 1 },
 };
 /** Empty columns and rows around the plan while it is arranged. */
-const spare = 2;
+const spareCells = 2;
 
 export function focusMachine(name: string): void {
   document.querySelector<HTMLElement>(`[data-machine="${CSS.escape(name)}"]`)?.focus();
 }
 
-function named({ target }: Event, kind: 'machine' | 'job'): string | undefined {
+function targetName({ target }: Event, kind: 'machine' | 'job'): string | undefined {
   return (target instanceof Element && target.closest(`[data-${kind}]`)?.getAttribute(`data-${kind}`)) || undefined;
 }
 
-function dotLook({ node, home, state, goingTo }: Job, isOrdered: boolean): string {
-  return [node !== home && 'guest', state === 'stopped' && 'stopped', (isOrdered || goingTo !== undefined) && 'moving'].filter(Boolean).join(' ');
+function dotClasses({ node, home, state, goingTo }: Job, isRequested: boolean): string {
+  return [node !== home && 'guest', state === 'stopped' && 'stopped', (isRequested || goingTo !== undefined) && 'moving'].filter(Boolean).join(' ');
 }
 
 export function Plan({ room, selected, isArranging, moving, select, put, move }: PlanProps) {
@@ -54,18 +54,18 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
   }, []);
   const machines = useMemo(() => [...room.machines].sort(([, one], [, other]) => one.id - other.id), [room.machines]);
   const places = useMemo(
-    () => arranged(columns === undefined ? [] : machines.map(([name]) => name), room.places, columns ?? 1),
+    () => assignPlaces(columns === undefined ? [] : machines.map(([name]) => name), room.places, columns ?? 1),
     [machines, room.places, columns],
   );
-  // A drag outlasts several drawings of the room.
+  // A drag spans several renders.
   const latest = useRef({ places, own: room.places });
   latest.current = { places, own: room.places };
-  const putMachine = (name: string, to: Place): void => put(afterPutting(name, to, latest.current.places, latest.current.own));
+  const putMachine = (name: string, to: Place): void => put(placesAfterDrop(name, to, latest.current.places, latest.current.own));
 
-  function pressed(event: PointerEvent): void {
+  function handlePointerDown(event: PointerEvent): void {
     if (event.button !== 0 || ground.current === null) return;
     const floor: Floor = { element: ground.current, places: () => latest.current.places };
-    const [id = '', name] = [named(event, 'job'), named(event, 'machine')];
+    const [id = '', name] = [targetName(event, 'job'), targetName(event, 'machine')];
     const job = room.jobs.get(id);
     setHovered(undefined);
     if (job !== undefined) dragJob(event, floor, job.home, (node) => move(id, node));
@@ -73,15 +73,15 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
     else if (event.pointerType === 'mouse') dragFrame(event, floor, select);
   }
 
-  function clicked(event: MouseEvent): void {
-    const name = named(event, 'machine') ?? room.jobs.get(named(event, 'job') ?? '')?.node;
+  function handleClick(event: MouseEvent): void {
+    const name = targetName(event, 'machine') ?? room.jobs.get(targetName(event, 'job') ?? '')?.node;
     if (name === undefined) select([]);
     else if (!event.shiftKey && !event.ctrlKey && !event.metaKey) select([name]);
     else select(selected.includes(name) ? selected.filter((each) => each !== name) : [...selected, name]);
   }
 
-  function typed(event: KeyboardEvent): void {
-    const name = named(event, 'machine') ?? '';
+  function handleKeyDown(event: KeyboardEvent): void {
+    const name = targetName(event, 'machine') ?? '';
     const [from, step] = [places.get(name), arrows[event.key]];
     if (event.key === 'Escape') select([]);
     if (from === undefined || step === undefined) return;
@@ -91,7 +91,7 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
   }
 
   function hover(event: PointerEvent): void {
-    const id = event.buttons === 0 ? named(event, 'job') : undefined;
+    const id = event.buttons === 0 ? targetName(event, 'job') : undefined;
     setHovered(id !== undefined && event.target instanceof Element ? { id, box: event.target.getBoundingClientRect() } : undefined);
   }
 
@@ -99,8 +99,8 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
   const dots = [...room.jobs].flatMap(([id, job]) => {
     const [slot, place] = [counts.get(job.node) ?? 0, places.get(job.node)];
     counts.set(job.node, slot + 1);
-    if (place === undefined || slot >= dotsMax) return [];
-    return <Dot key={id} id={id} label={`${jobName(job)} on ${job.node}`} look={dotLook(job, moving.has(id))} {...dotCorner(place, slot)} />;
+    if (place === undefined || slot >= maxDots) return [];
+    return <Dot key={id} id={id} label={`${jobName(job)} on ${job.node}`} look={dotClasses(job, moving.has(id))} {...dotCorner(place, slot)} />;
   });
   const [chosen, troubled] = [new Set(selected), new Set([...room.troubles.values()].flatMap(({ nodes = [] }) => nodes))];
   const entryName = entry !== undefined && places.has(entry) ? entry : machines[0]?.[0];
@@ -115,7 +115,7 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
     );
   });
   const { column, row } = extent(places);
-  const more = isArranging ? spare : 0;
+  const more = isArranging ? spareCells : 0;
   const hoveredJob = room.jobs.get(hovered?.id ?? '');
   return (
     <section class="plan" aria-label="The room" ref={frame}>
@@ -125,12 +125,12 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
         ref={ground}
         class={isArranging ? 'floor arranging' : 'floor'}
         style={{ width: `${(column + more) * cell.width}px`, height: `${(row + more) * cell.height}px` }}
-        onPointerDown={pressed}
+        onPointerDown={handlePointerDown}
         onPointerOver={hover}
         onPointerLeave={() => setHovered(undefined)}
-        onClick={clicked}
-        onKeyDown={typed}
-        onFocusIn={(event) => setEntry(named(event, 'machine'))}
+        onClick={handleClick}
+        onKeyDown={handleKeyDown}
+        onFocusIn={(event) => setEntry(targetName(event, 'machine'))}
       >
         <div>{tiles}</div>
         <div>{dots}</div>

@@ -1,15 +1,15 @@
-// Lays out the page: the head with its totals, the plan, and beside it what needs somebody.
+// Main layout: header with totals, floor plan and sidebar.
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { RoomMaps, Session } from '../shapes.ts';
-import { Curves } from './curves.tsx';
+import type { RoomMaps, Session } from '../schemas.ts';
+import { Sparklines } from './sparklines.tsx';
 import { fieldsOf } from './forms.ts';
 import { Login } from './login.tsx';
 import { Machines } from './machines.tsx';
-import { type Act, moveJob, place } from './orders.ts';
+import { type Act, moveJob, savePlaces } from './actions.ts';
 import { focusMachine, Plan } from './plan.tsx';
-import { Strangers } from './strangers.tsx';
-import { Troubles } from './troubles.tsx';
-import { counted, jobName, moodOf } from './words.ts';
+import { UnknownMachines } from './unknown-machines.tsx';
+import { Problems } from './problems.tsx';
+import { pluralize, jobName, statusClass } from './format.ts';
 
 interface RoomProps {
   readonly room: RoomMaps;
@@ -19,7 +19,7 @@ interface RoomProps {
   readonly signOut: () => void;
 }
 
-const moods = { up: 'up', booting: 'booting', bad: 'down', off: 'off' };
+const statusLabels = { up: 'up', booting: 'booting', bad: 'down', off: 'off' };
 
 export function Room({ room, session, act, signIn, signOut }: RoomProps) {
   const [chosen, select] = useState<readonly string[]>([]);
@@ -37,32 +37,32 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
     const job = room.jobs.get(id);
     if (job === undefined || job.node === (node ?? job.home)) return;
     setMoving((before) => new Set(before).add(id));
-    void act(`${jobName(job)} moves to ${node ?? job.home}`, moveJob(id, node)).then(() =>
+    void act(`Migrating ${jobName(job)} to ${node ?? job.home}`, moveJob(id, node)).then(() =>
       setMoving((before) => new Set([...before].filter((each) => each !== id))),
     );
   };
   const find = (event: SubmitEvent): void => {
     const wanted = fieldsOf(event)('wanted').trim().toLowerCase();
     const found = [...room.machines].filter(([name, { address, mac }]) =>
-      [name, address, mac, ...(room.uses.get(name)?.people ?? [])].some((word) => word?.toLowerCase().includes(wanted)),
+      [name, address, mac, ...(room.uses.get(name)?.people ?? [])].some((text) => text?.toLowerCase().includes(wanted)),
     );
     const names = room.machines.has(wanted) ? [wanted] : found.map(([name]) => name);
     show(names);
-    void act('', Promise.resolve(`${counted(names.length, 'machine')} found`));
+    void act('', Promise.resolve(`${pluralize(names.length, 'machine')} found`));
   };
-  const all = [...room.machines.values()].map(moodOf);
+  const all = [...room.machines.values()].map(statusClass);
   return (
     <>
       <header>
         <h1>{session.farm}</h1>
         <p class="totals">
-          {Object.entries(moods).map(
-            ([mood, word]) =>
-              all.includes(mood as keyof typeof moods) && (
-                <span key={mood} class={`stage ${mood}`}>{`${all.filter((each) => each === mood).length} ${word}`}</span>
+          {Object.entries(statusLabels).map(
+            ([status, text]) =>
+              all.includes(status as keyof typeof statusLabels) && (
+                <span key={status} class={`stage ${status}`}>{`${all.filter((each) => each === status).length} ${text}`}</span>
               ),
           )}
-          {isSignedIn && <span>{counted(room.jobs.size, 'job')}</span>}
+          {isSignedIn && <span>{pluralize(room.jobs.size, 'job')}</span>}
         </p>
         <form onSubmit={find}>
           <input name="wanted" type="search" aria-label="Find machines" placeholder="Find a machine" />
@@ -85,17 +85,17 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
         <aside ref={side}>
           {isSignedIn && isArranging && <p class="hint">Drag each PC to where it stands, or move it with Shift and the arrow keys.</p>}
           {selected.length > 0 && <Machines names={selected} room={room} isSignedIn={isSignedIn} act={act} move={move} close={() => select([])} />}
-          <Troubles room={room} isSignedIn={isSignedIn} act={act} show={show} />
-          <Strangers room={room} isSignedIn={isSignedIn} act={act} />
+          <Problems room={room} isSignedIn={isSignedIn} act={act} show={show} />
+          <UnknownMachines room={room} isSignedIn={isSignedIn} act={act} />
           {!isSignedIn && <Login session={session} signIn={signIn} />}
           {isSignedIn && (
             <section aria-label="The last hour">
               <h2>The last hour</h2>
-              <Curves path="/history" />
+              <Sparklines path="/history" />
             </section>
           )}
         </aside>
-        <Plan {...{ room, selected, moving, select, move }} isArranging={isSignedIn && isArranging} put={(places) => void act('', place(places))} />
+        <Plan {...{ room, selected, moving, select, move }} isArranging={isSignedIn && isArranging} put={(places) => void act('', savePlaces(places))} />
       </main>
     </>
   );

@@ -1,10 +1,10 @@
-// Draws a machine and the dot of a job. There may be thousands, so each is drawn again only when one of its values has changed.
+// Machine tiles and job dots. There may be thousands, so each re-renders only when its props change.
 import { Component } from 'preact';
-import type { Machine } from '../shapes.ts';
-import { dotsMax } from './layout.ts';
-import { counted, moodOf, percent, stageWord } from './words.ts';
+import type { Machine } from '../schemas.ts';
+import { maxDots } from './layout.ts';
+import { pluralize, statusClass, percent, stageLabel } from './format.ts';
 
-abstract class Still<Props extends object> extends Component<Props> {
+abstract class PureComponent<Props extends object> extends Component<Props> {
   override shouldComponentUpdate(next: Props): boolean {
     return (Object.keys(next) as (keyof Props)[]).some((name) => next[name] !== this.props[name]);
   }
@@ -19,21 +19,21 @@ interface TileProps {
   readonly y: number;
   readonly isSelected: boolean;
   readonly isTroubled: boolean;
-  /** True for the one machine that the Tab key reaches; the arrow keys reach the others. */
+  /** Roving tabindex: Tab reaches this tile, arrow keys the others. */
   readonly isEntry: boolean;
 }
 
-export class Tile extends Still<TileProps> {
+export class Tile extends PureComponent<TileProps> {
   render() {
     const { name, machine, people, jobs, x, y, isSelected, isTroubled, isEntry } = this.props;
     const { measures, flags } = machine;
-    const stage = stageWord(machine);
-    const use = measures === undefined ? [] : [`processors ${percent(measures.busy)}`, `memory ${percent(measures.memoryUsed)}`];
-    const label = [name, stage, isTroubled && 'needs somebody', ...flags, ...use, people, jobs > 0 && counted(jobs, 'job')].filter(Boolean).join(', ');
+    const stage = stageLabel(machine);
+    const use = measures === undefined ? [] : [`CPU ${percent(measures.busy)}`, `memory ${percent(measures.memoryUsed)}`];
+    const label = [name, stage, isTroubled && 'needs attention', ...flags, ...use, people, jobs > 0 && pluralize(jobs, 'job')].filter(Boolean).join(', ');
     return (
       <button
         type="button"
-        class={`tile ${isTroubled && stage === 'up' ? 'warn' : moodOf(machine)}`}
+        class={`tile ${isTroubled && stage === 'up' ? 'warn' : statusClass(machine)}`}
         style={{ transform: `translate(${x}px, ${y}px)` }}
         data-machine={name}
         aria-label={label}
@@ -45,7 +45,7 @@ export class Tile extends Still<TileProps> {
         <span class="people">{[people, ...flags].filter(Boolean).join(' · ')}</span>
         {measures && <Bar kind="cpu" part={measures.busy} />}
         {measures && <Bar kind="mem" part={measures.memoryUsed} />}
-        {jobs > dotsMax && <span class="more">+{jobs - dotsMax}</span>}
+        {jobs > maxDots && <span class="more">+{jobs - maxDots}</span>}
       </button>
     );
   }
@@ -69,7 +69,7 @@ interface DotProps {
   readonly y: number;
 }
 
-export class Dot extends Still<DotProps> {
+export class Dot extends PureComponent<DotProps> {
   render() {
     const { id, label, look, x, y } = this.props;
     return <button type="button" class={`dot ${look}`} style={{ transform: `translate(${x}px, ${y}px)` }} data-job={id} aria-label={label} tabIndex={-1} />;

@@ -1,17 +1,17 @@
-// Follows the room by the server's events.
+// Hook that tracks the room state through server-sent events.
 import { useEffect, useState } from 'preact/hooks';
-import type { Room, RoomMaps } from '../shapes.ts';
-import { apiPath } from './ask.ts';
+import type { Room, RoomMaps } from '../schemas.ts';
+import { apiPath } from './api-client.ts';
 
 type Change = { readonly [Part in keyof Room]?: Record<string, Room[Part][string] | null> };
 
 const empty: RoomMaps = { machines: new Map(), strangers: new Map(), troubles: new Map(), places: new Map(), uses: new Map(), jobs: new Map() };
-/** Milliseconds without an event after which the server counts as gone: it sends one every second. */
-const silenceMax = 10_000;
-const retryAfter = 2000;
+/** The server sends an event every second. */
+const idleTimeoutMs = 10_000;
+const reconnectDelayMs = 2000;
 
-/** A part that has not changed stays the same object, and so does an item. */
-function changed(room: RoomMaps, change: Change): RoomMaps {
+/** Unchanged maps and items keep their identity. */
+function applyChange(room: RoomMaps, change: Change): RoomMaps {
   const parts = Object.entries(change).map(([part, items]) => {
     const next = new Map<string, unknown>(room[part as keyof Room]);
     for (const [key, item] of Object.entries(items)) {
@@ -23,8 +23,8 @@ function changed(room: RoomMaps, change: Change): RoomMaps {
   return parts.length === 0 ? room : { ...room, ...Object.fromEntries(parts) };
 }
 
-/** Connects anew when `user` changes. `onBreak` is called when the events break off, which they also do at the end of a login. */
-export function useRoom(user: string | undefined, onBreak: () => void): { readonly room: RoomMaps | undefined; readonly isLive: boolean } {
+/** Reconnects when `user` changes. `onDisconnect` also fires when the session expires. */
+export function useRoom(user: string | undefined, onDisconnect: () => void): { readonly room: RoomMaps | undefined; readonly isLive: boolean } {
   const [room, setRoom] = useState<RoomMaps>();
   const [isLive, setLive] = useState(true);
   useEffect(() => {
@@ -34,29 +34,29 @@ export function useRoom(user: string | undefined, onBreak: () => void): { readon
       clearTimeout(timer);
       timer = setTimeout(act, after);
     };
-    const broken = (): void => {
+    const handleDisconnect = (): void => {
       events?.close();
       setLive(false);
-      onBreak();
-      next(connect, retryAfter);
+      onDisconnect();
+      next(connect, reconnectDelayMs);
     };
-    const hear = ({ type, data }: MessageEvent<string>): void => {
+    const handleEvent = ({ type, data }: MessageEvent<string>): void => {
       const change: Change = JSON.parse(data);
-      setRoom((before = empty) => changed(type === 'room' ? empty : before, change));
+      setRoom((before = empty) => applyChange(type === 'room' ? empty : before, change));
       setLive(true);
-      next(broken, silenceMax);
+      next(handleDisconnect, idleTimeoutMs);
     };
     function connect(): void {
       events = new EventSource(`${apiPath}/events`);
-      for (const type of ['room', 'change']) events.addEventListener(type, hear);
-      events.addEventListener('error', broken);
-      next(broken, silenceMax);
+      for (const type of ['room', 'change']) events.addEventListener(type, handleEvent);
+      events.addEventListener('error', handleDisconnect);
+      next(handleDisconnect, idleTimeoutMs);
     }
     const stop = (): void => {
       clearTimeout(timer);
       events?.close();
     };
-    // A browser has six connections to a server for all its tabs, so hidden tabs give theirs up.
+    // Browsers allow six connections per server across all tabs, so hidden tabs disconnect.
     const follow = (): void => {
       stop();
       if (!document.hidden) connect();

@@ -25,10 +25,7 @@ export function mappingsOf(programs: readonly Announced[], transports: readonly 
   );
 }
 
-/**
- * Finds the entry of a program. If the asked version is missing, another version of the program is returned, as rpcbind does: the program itself then tells
- * the caller which versions it has (PROG_MISMATCH).
- */
+/** Like rpcbind, falls back to another version, so that the program can report its supported versions (PROG_MISMATCH). */
 export function findMapping(mappings: readonly Mapping[], program: number, version: number, transport: Transport | undefined): Mapping | undefined {
   const candidates = mappings.filter((mapping) => mapping.program === program && mapping.transport === transport);
   return candidates.find((mapping) => mapping.version === version) ?? candidates[0];

@@ -6,13 +6,13 @@ import { type Caller, nullProcedure, type Procedure, type Program, type Transpor
 import { readString, writeBool, writeList, writeString } from '../xdr.ts';
 import { findMapping, type Mapping, mappingsOf, portmapPort, portmapProgram, protocolNumbers, universalAddress } from './mappings.ts';
 
-/** Longest string that is accepted, in bytes; net ids, addresses and owners are short. */
-const wordMax = 256;
+/** Net ids, addresses and owners are all short. */
+const maxStringBytes = 256;
 
 /** nc_semantics of netconfig(5): tpi_cots_ord and tpi_clts. */
 const semantics: Readonly<Record<Transport, number>> = { tcp: 3, udp: 1 };
 
-/** Owner of all entries, as rpcbind calls root. */
+/** rpcbind's name for root, which owns all entries. */
 const owner = 'superuser';
 
 interface Registry {
@@ -30,10 +30,7 @@ const define = (name: string, run: Run): Procedure => ({ name, once: false, run 
 /** Answers SET and UNSET with FALSE: programs cannot register over the network. */
 const refused: Run = () => ({ encode: (writer) => writeBool(writer, false) });
 
-/**
- * Returns the program, which knows the registry's entries and itself. CALLIT, BCAST and INDIRECT, which call other programs for the caller, are missing
- * (PROC_UNAVAIL): they hide the caller and were used to amplify attacks.
- */
+/** Serves the registry's entries and its own. CALLIT, BCAST and INDIRECT return PROC_UNAVAIL, since they hide the caller and enable amplification attacks. */
 export function portmap({ address, mappings, now }: Registry, ownPort = portmapPort): Program {
   const versions = new Map<number, readonly (Procedure | undefined)[]>();
   const program: Program = { number: portmapProgram, versions };
@@ -55,7 +52,7 @@ function getPort({ mappings }: Registry): Run {
     const program = args.u32();
     const version = args.u32();
     const protocol = args.u32();
-    args.u32(); // the port is empty in a question
+    args.u32(); // the port is unused in a query
     const transport = (['tcp', 'udp'] as const).find((word) => protocolNumbers[word] === protocol);
     const port = findMapping(mappings, program, version, transport)?.port ?? 0;
     return { encode: (writer) => writer.u32(port) };
@@ -69,7 +66,7 @@ function dumpPorts({ mappings }: Registry): Run {
     });
 }
 
-/** Finds the address for the transport over which the call came, whatever transport the argument names (RFC 1833 2.2.1). */
+/** Uses the call's own transport and ignores the netid argument (RFC 1833 2.2.1). */
 function getAddress({ address, mappings }: Registry): Run {
   return ({ transport }, args) => {
     const { program, version } = readRpcb(args);
@@ -121,7 +118,7 @@ function getTime({ now }: Registry): Run {
 function readRpcb(args: ByteReader): { readonly program: number; readonly version: number } {
   const program = args.u32();
   const version = args.u32();
-  for (const _ of ['netid', 'address', 'owner']) readString(args, wordMax);
+  for (const _ of ['netid', 'address', 'owner']) readString(args, maxStringBytes);
   return { program, version };
 }
 

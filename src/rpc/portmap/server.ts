@@ -1,7 +1,7 @@
-// Makes RPC programs known on port 111, by a port mapper or by the system's rpcbind if that has the port. RFC 1833.
+// Advertises RPC programs on port 111, through our own port mapper or the system's rpcbind (RFC 1833).
 import { type Ipv4, ipv4 } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, sentence, systemCode, WireError } from '../../base/errors.ts';
+import { FarmError, errorMessage, systemCode, WireError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { openUdp } from '../../base/network/datagrams.ts';
 import type { Service } from '../../base/service.ts';
@@ -13,17 +13,16 @@ import { readBool } from '../xdr.ts';
 import { type Mapping, portmapPort, portmapProgram, protocolNumbers } from './mappings.ts';
 import { portmap } from './program.ts';
 
-/** Address for registrations: rpcbind accepts them from the same machine only. */
+/** rpcbind accepts only local registrations. */
 const loopback = ipv4('127.0.0.1');
-/** Number of privileged ports that are tried for the socket that talks to rpcbind. */
-const ownPortTries = 20;
+/** Privileged source ports to try for rpcbind calls. */
+const maxBindAttempts = 20;
 
 const procedures = { set: 1, unset: 2 } as const;
 
-/** Time that rpcbind has to answer, in milliseconds; it runs on the same machine. */
-const answerTime = 500;
-/** Number of times that rpcbind is asked before it counts as silent. */
-const askTries = 3;
+/** Short, since rpcbind is local. */
+const replyTimeoutMs = 500;
+const maxAttempts = 3;
 
 interface PortmapOptions {
   readonly address: Ipv4;
@@ -35,11 +34,7 @@ interface PortmapOptions {
   readonly clock: Clock;
 }
 
-/**
- * Starts a port mapper. If another one has the port, registers the programs there until `close`. If that refuses an entry, for instance because another
- * server has registered the program, a warning is logged; only clients that are told the port then find the program. Throws what `startRpcServer` throws,
- * except `port.taken`.
- */
+/** Starts a port mapper or, if the port is taken, registers with the existing one until `close`. A refused registration (e.g. a duplicate) logs a warning; clients then need an explicit port. Throws like `startRpcServer`, except `port.taken`. */
 export async function startPortmap(options: PortmapOptions): Promise<Service> {
   const { address, port = portmapPort, mappings, limits = {}, log, clock } = options;
   try {
@@ -55,14 +50,14 @@ async function register({ mappings, log }: PortmapOptions, port: number): Promis
   const registered: Mapping[] = [];
   const refused: Mapping[] = [];
   try {
-    await withRpcbind(port, async (ask) => {
-      for (const mapping of mappings) ((await ask('set', mapping)) ? registered : refused).push(mapping);
+    await withRpcbind(port, async (callRpcbind) => {
+      for (const mapping of mappings) ((await callRpcbind('set', mapping)) ? registered : refused).push(mapping);
     });
-    if (registered.length > 0) log('info', 'portmap.registered', { port, programs: registered.map(described) });
-    if (refused.length > 0) throw new FarmError('portmap.refused', `it refuses ${refused.map(described).join(', ')}`);
+    if (registered.length > 0) log('info', 'portmap.registered', { port, programs: registered.map(describeMapping) });
+    if (refused.length > 0) throw new FarmError('portmap.refused', `it refuses ${refused.map(describeMapping).join(', ')}`);
   } catch (error) {
     const hint = `see what it knows with: rpcinfo -p; a kernel NFS server must be stopped: systemctl disable --now nfs-server`;
-    log('warn', 'portmap.absent', { port, reason: sentence(error), hint });
+    log('warn', 'portmap.absent', { port, reason: errorMessage(error), hint });
   }
   let closing: Promise<void> | undefined;
   const close = () => {
@@ -75,35 +70,35 @@ async function register({ mappings, log }: PortmapOptions, port: number): Promis
 async function unregister(port: number, registered: readonly Mapping[], log: Log): Promise<void> {
   if (registered.length === 0) return;
   try {
-    await withRpcbind(port, async (ask) => {
-      for (const mapping of registered) await ask('unset', mapping); // removes all transports at once, so the second call returns FALSE
+    await withRpcbind(port, async (callRpcbind) => {
+      for (const mapping of registered) await callRpcbind('unset', mapping); // removes all transports at once, so the second call returns FALSE
     });
   } catch (error) {
-    log('warn', 'portmap.absent', { port, reason: sentence(error) });
+    log('warn', 'portmap.absent', { port, reason: errorMessage(error) });
   }
 }
 
-function described({ program, version, transport, port }: Mapping): string {
+function describeMapping({ program, version, transport, port }: Mapping): string {
   return `${program} version ${version} on ${transport} port ${port}`;
 }
 
-type Ask = (procedure: keyof typeof procedures, mapping: Mapping) => Promise<boolean>;
+type RpcbindCall = (procedure: keyof typeof procedures, mapping: Mapping) => Promise<boolean>;
 
-/** Runs `use` with a function that asks the system's rpcbind. Version 2 is used, whose entries are for all addresses of the machine. */
-async function withRpcbind(port: number, use: (ask: Ask) => Promise<void>): Promise<void> {
+/** Runs `use` with a client for the system's rpcbind. Uses version 2, whose entries cover all local addresses. */
+async function withRpcbind(port: number, use: (callRpcbind: RpcbindCall) => Promise<void>): Promise<void> {
   const socket = await privilegedSocket();
-  let heard: (message: Buffer) => void = () => {};
-  socket.on('message', (message: Buffer) => heard(message));
+  let onMessage: (message: Buffer) => void = () => {};
+  socket.on('message', (message: Buffer) => onMessage(message));
   let xid = 0;
-  const ask: Ask = async (word, { program, version, transport, port: registered }) => {
+  const callRpcbind: RpcbindCall = async (procedureName, { program, version, transport, port: registered }) => {
     xid += 1;
-    const call = encodeCall(xid, { program: portmapProgram, version: 2, procedure: procedures[word] }, (writer) => {
+    const call = encodeCall(xid, { program: portmapProgram, version: 2, procedure: procedures[procedureName] }, (writer) => {
       for (const argument of [program, version, protocolNumbers[transport], registered]) writer.u32(argument);
     });
-    for (let tries = 0; tries < askTries; tries += 1) {
+    for (let tries = 0; tries < maxAttempts; tries += 1) {
       const reply = await new Promise<DecodedReply | undefined>((resolve, reject) => {
-        const timer = setTimeout(() => resolve(undefined), answerTime);
-        heard = (message) => {
+        const timer = setTimeout(() => resolve(undefined), replyTimeoutMs);
+        onMessage = (message) => {
           const read = replyOf(message);
           if (read?.xid !== xid) return;
           clearTimeout(timer);
@@ -116,13 +111,13 @@ async function withRpcbind(port: number, use: (ask: Ask) => Promise<void>): Prom
     throw new FarmError('portmap.silent', `rpcbind on port ${port} does not answer`);
   };
   try {
-    await use(ask);
+    await use(callRpcbind);
   } finally {
     socket.close();
   }
 }
 
-/** Reads a reply; undefined for any other message, because every program of this machine can send some to the socket. */
+/** Returns undefined for garbage, which any local process can send. */
 function replyOf(message: Buffer): DecodedReply | undefined {
   try {
     return decodeReply(message);
@@ -132,9 +127,9 @@ function replyOf(message: Buffer): DecodedReply | undefined {
   }
 }
 
-/** Opens a socket on a privileged port, because rpcbind refuses others unless it was started with -i. Without the right to do so, opens any port. */
+/** rpcbind requires a privileged source port unless started with -i. Falls back to any port without the privilege. */
 async function privilegedSocket() {
-  for (let port = lastPrivilegedPort; port > lastPrivilegedPort - ownPortTries; port -= 1) {
+  for (let port = lastPrivilegedPort; port > lastPrivilegedPort - maxBindAttempts; port -= 1) {
     try {
       return await openUdp({ address: loopback, port });
     } catch (error) {

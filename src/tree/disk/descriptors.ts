@@ -1,37 +1,36 @@
-// File descriptors of a disk tree, and paths relative to one: /proc/self/fd/N/name. proc_pid_fd(5), open(2).
-// Such a path stays right when other programs move the directory.
+// Descriptor cache and openat-style helpers for disk trees. They use /proc/self/fd/N/name (proc_pid_fd(5), open(2)), which stays valid when the directory is moved.
 import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, statfsSync } from 'node:fs';
 import { systemCode } from '../../base/errors.ts';
 import { type Name, type ObjectId, TreeError } from '../tree.ts';
 
-/** O_PATH of open(2), which Node does not define: refers to an object, also to a symlink, without opening it. The same on all Linux architectures. */
-export const pathOnly = 0o10000000;
+/** Not defined by Node. Refers to a file or symlink without opening it (open(2)). The value is the same on all Linux architectures. */
+export const O_PATH = 0o10000000;
 
 const { O_DIRECTORY, O_NOFOLLOW } = constants;
 
-/** Returns the path of a name in the directory behind `fd`; without a name, the path of the object behind `fd` itself. */
-export function at(fd: number, name?: Name): Buffer | string {
+/** Returns the path of `name` relative to `fd`, or of `fd` itself. */
+export function fdPath(fd: number, name?: Name): Buffer | string {
   return name === undefined ? `/proc/self/fd/${fd}` : Buffer.from(`/proc/self/fd/${fd}/${name}`, 'latin1');
 }
 
-/** Returns lstat(2) of a name in a directory; undefined if there is no such name. */
-export function look(directory: number, name: Name): BigIntStats | undefined {
-  return lstatSync(at(directory, name), { bigint: true, throwIfNoEntry: false });
+/** Returns undefined if the entry does not exist. */
+export function lstatAt(directory: number, name: Name): BigIntStats | undefined {
+  return lstatSync(fdPath(directory, name), { bigint: true, throwIfNoEntry: false });
 }
 
 /** Opens an object with O_PATH. The caller closes the descriptor. */
-export function hold(directory: number, name: Name): number {
-  return openSync(at(directory, name), pathOnly | O_NOFOLLOW);
+export function openPathAt(directory: number, name: Name): number {
+  return openSync(fdPath(directory, name), O_PATH | O_NOFOLLOW);
 }
 
 /** Opens a directory with O_PATH; does not follow symlinks. The caller closes the descriptor. */
-export function holdDirectory(directory: number, name: Name): number {
-  return openSync(at(directory, name), pathOnly | O_DIRECTORY | O_NOFOLLOW);
+export function openDirectoryAt(directory: number, name: Name): number {
+  return openSync(fdPath(directory, name), O_PATH | O_DIRECTORY | O_NOFOLLOW);
 }
 
-/** Runs `act` with a descriptor (O_PATH) and the stat of the object that has this name. */
-export function holding<Result>(directory: number, name: Name, act: (fd: number, stat: BigIntStats) => Result): Result {
-  const fd = hold(directory, name);
+/** Runs `act` with the entry's O_PATH descriptor and stat. */
+export function withPathFd<Result>(directory: number, name: Name, act: (fd: number, stat: BigIntStats) => Result): Result {
+  const fd = openPathAt(directory, name);
   try {
     return act(fd, fstatSync(fd, { bigint: true }));
   } finally {
@@ -39,40 +38,33 @@ export function holding<Result>(directory: number, name: Name, act: (fd: number,
   }
 }
 
-/** Opens the object behind `fd` again, for reading or writing. */
+/** Reopens `fd` with different flags. */
 export function reopen(fd: number, flags: number): number {
-  return openSync(at(fd), flags | constants.O_NOCTTY | constants.O_NONBLOCK);
+  return openSync(fdPath(fd), flags | constants.O_NOCTTY | constants.O_NONBLOCK);
 }
 
-/** Types of file systems, from statfs(2), whose log has all changes in their order: ext4 and XFS. tmpfs keeps nothing, so order does not matter there. */
-const inOrder: readonly number[] = [0xef53, 0x58465342, 0x01021994];
-/** O_TMPFILE of open(2), which Node does not define. */
-const unnamed = 0o20000000 | O_DIRECTORY;
+/** statfs(2) types of ext4 and XFS, which log metadata in order, and tmpfs, where order is irrelevant. */
+const orderedLogFsTypes: readonly number[] = [0xef53, 0x58465342, 0x01021994];
+/** Not defined by Node. */
+const O_TMPFILE = 0o20000000 | O_DIRECTORY;
 
-/**
- * Returns a descriptor that brings all earlier changes of names and attributes to disk by fsync(2), also those of symlinks, which have no fsync(2) of their
- * own: that of a new file without a name. Undefined if the file system has no log that is written in order, or no room.
- */
-export function openLatest(directory: number): number | undefined {
-  if (!inOrder.includes(statfsSync(at(directory)).type)) return undefined;
+/** Opens an O_TMPFILE whose fsync(2) flushes all earlier metadata changes, including those of symlinks, which cannot be synced directly. Undefined if the file system is full or has no ordered log. */
+export function openSyncBarrier(directory: number): number | undefined {
+  if (!orderedLogFsTypes.includes(statfsSync(fdPath(directory)).type)) return undefined;
   try {
-    return openSync(at(directory), unnamed | constants.O_RDWR, 0o600);
+    return openSync(fdPath(directory), O_TMPFILE | constants.O_RDWR, 0o600);
   } catch (error) {
     if (systemCode(error) === undefined) throw error;
     return undefined;
   }
 }
 
-/**
- * Open descriptors by object. A descriptor is closed when it was not used between two calls of `sweep`, or if there are too many. It stays open until
- * `settle`, because during a call of the tree its number must not come to mean another file.
- */
-export class Descriptors {
+/** Evicts descriptors that are unused between two sweeps or over the limit. They stay open until `closeEvicted`, so that no fd number is reused during a tree operation. */
+export class DescriptorCache {
   private readonly limit: number;
   private recent = new Map<ObjectId, number>();
   private older = new Map<ObjectId, number>();
-  /** Descriptors that `get` does not return any more, and that `settle` closes. */
-  private leaving: number[] = [];
+  private evicted: number[] = [];
 
   constructor(limit: number) {
     this.limit = limit;
@@ -101,33 +93,33 @@ export class Descriptors {
   forget(id: ObjectId): void {
     for (const map of [this.recent, this.older]) {
       const fd = map.get(id);
-      if (fd !== undefined) this.leaving.push(fd);
+      if (fd !== undefined) this.evicted.push(fd);
       map.delete(id);
     }
   }
 
-  /** Gives up the descriptors that were not used since the last sweep. */
+  /** Evicts descriptors unused since the last sweep. */
   sweep(): void {
-    this.leaving.push(...this.older.values());
+    this.evicted.push(...this.older.values());
     this.older = this.recent;
     this.recent = new Map();
   }
 
-  /** Closes the descriptors that were given up. Must be called only between two calls of the tree. */
-  settle(): void {
-    if (this.leaving.length === 0) return;
-    const fds = this.leaving;
-    this.leaving = [];
+  /** Call only between tree operations. */
+  closeEvicted(): void {
+    if (this.evicted.length === 0) return;
+    const fds = this.evicted;
+    this.evicted = [];
     for (const fd of fds) closeSync(fd);
   }
 
   close(): void {
     this.sweep();
     this.sweep();
-    this.settle();
+    this.closeEvicted();
   }
 }
 
-export function stale(message: string): TreeError {
+export function staleError(message: string): TreeError {
   return new TreeError('STALE', message);
 }

@@ -2,7 +2,7 @@
 import { type BigIntStats, fstatSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { getSystemErrorName } from 'node:util';
-import { sentence } from '../../base/errors.ts';
+import { errorMessage } from '../../base/errors.ts';
 import { type AclUser, TreeError } from '../tree.ts';
 import { AclProcess } from './acl-process.ts';
 import { identityOf } from './object.ts';
@@ -87,7 +87,7 @@ export class DiskAcls {
     } catch (error) {
       if (performance.now() - this.reportedMs > reportEveryMs) {
         this.reportedMs = performance.now();
-        this.report(sentence(error));
+        this.report(errorMessage(error));
       }
       throw new TreeError('IO', 'an ACL cannot be read', error);
     }

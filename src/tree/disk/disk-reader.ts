@@ -1,5 +1,4 @@
-// Looks up and reads objects in a directory of the server that is served as a tree.
-// The calls that change objects are in disk-tree.ts.
+// Read operations of a tree backed by a server directory. Write operations are in disk-tree.ts.
 import { type BigIntStats, closeSync, fstatSync, readlinkSync, statfsSync } from 'node:fs';
 import process from 'node:process';
 import type { Clock } from '../../base/clock.ts';
@@ -8,27 +7,27 @@ import { ioError, readFully } from '../open-files.ts';
 import type { DiskSpace } from '../private/quota.ts';
 import type { TagIndex } from '../tags/tag-index.ts';
 import { type Attributes, type DirectoryEntry, type Name, nameMax, type ObjectAcl, type ObjectId, type Space, TreeError } from '../tree.ts';
-import { at, type Descriptors, holding, look, openLatest, pathOnly, reopen, stale } from './descriptors.ts';
+import { fdPath, type DescriptorCache, withPathFd, lstatAt, openSyncBarrier, O_PATH, reopen, staleError } from './descriptors.ts';
 import type { DiskAcls } from './disk-acls.ts';
-import { indexAfter, Listings } from './listing.ts';
+import { indexAfter, ListingCache } from './listing.ts';
 import { type LocatedObject, Locator } from './locator.ts';
 import { rootId } from './numbered-objects.ts';
-import { attributesFrom, checkName, diskError, type Identity, identityOf, kindOf, type Mounted, onDisk } from './object.ts';
+import { attributesFrom, checkName, diskError, type Identity, identityOf, kindOf, type IsMountPoint, withTreeErrors } from './object.ts';
 import type { ObjectNumbers } from './object-numbers.ts';
 import type { KnownObject } from './object-table.ts';
 import { OpenDiskFiles } from './open-disk-files.ts';
 import type { OwnerQuotas } from './owner-quotas.ts';
 import { TagIndexes } from './tag-indexes.ts';
-import { Unsynced } from './unsynced.ts';
-import { YoungObjects } from './young.ts';
+import { DirtyObjects } from './dirty-objects.ts';
+import { RecentInodes } from './recent-inodes.ts';
 
-/** Pause between two sweeps that close unused descriptors, in milliseconds. A program cannot be executed while it is open for writing. */
-const sweepEvery = 1000;
+/** Idle descriptors are closed promptly, since a file open for writing cannot be executed. */
+const sweepIntervalMs = 1000;
 
-/** Number of entries that are looked up at once. Between two such steps of a listing, other calls may close descriptors. */
-const entriesAtOnce = 64;
+/** Other operations may close descriptors between batches of a listing. */
+const entriesPerBatch = 64;
 
-/** Id in a listing for a mount point, and for an object that was removed before it got a number. No object has this number. */
+/** Reserved id, listed for mount points and for entries removed before they got an id. */
 const noId: ObjectId = 3;
 
 /** The bounds of what clients may do. */
@@ -39,27 +38,27 @@ export interface DiskLimits {
   readonly acls?: DiskAcls | undefined;
 }
 
-/** The calls of `Tree` that only read. */
+/** The read-only methods of `Tree`. */
 export class DiskReader {
   readonly root: ObjectId = rootId;
   protected readonly rootFd: number;
   protected readonly numbers: ObjectNumbers;
   protected readonly clock: Clock;
-  protected readonly reach: Locator;
+  protected readonly locator: Locator;
   protected readonly files: OpenDiskFiles;
-  protected readonly listings: Listings;
+  protected readonly listings: ListingCache;
   protected readonly tagged: TagIndexes;
-  protected readonly young: YoungObjects;
-  protected readonly unsynced: Unsynced;
-  protected readonly descriptors: readonly Descriptors[];
+  protected readonly recentInodes: RecentInodes;
+  protected readonly unsynced: DirtyObjects;
+  protected readonly descriptors: readonly DescriptorCache[];
   protected readonly isOverlay: boolean;
-  protected readonly sweeping: NodeJS.Timeout;
+  protected readonly sweepTimer: NodeJS.Timeout;
   protected isClosed = false;
 
   readonly limits: DiskLimits;
-  private readonly mounted: Mounted | undefined;
+  private readonly mounted: IsMountPoint | undefined;
 
-  constructor(rootFd: number, numbers: ObjectNumbers, clock: Clock, isOverlay: boolean, mounted?: Mounted, limits: DiskLimits = {}) {
+  constructor(rootFd: number, numbers: ObjectNumbers, clock: Clock, isOverlay: boolean, mounted?: IsMountPoint, limits: DiskLimits = {}) {
     const now = () => clock.now();
     this.rootFd = rootFd;
     this.numbers = numbers;
@@ -67,19 +66,19 @@ export class DiskReader {
     this.isOverlay = isOverlay;
     this.mounted = mounted;
     this.limits = limits;
-    this.reach = new Locator(rootFd, numbers, now, (parent, directory, name, stat) => this.identify(parent, directory, name, stat), isOverlay, mounted);
-    this.files = new OpenDiskFiles(this.reach, !isOverlay);
-    this.listings = new Listings(now);
+    this.locator = new Locator(rootFd, numbers, now, (parent, directory, name, stat) => this.identify(parent, directory, name, stat), isOverlay, mounted);
+    this.files = new OpenDiskFiles(this.locator, !isOverlay);
+    this.listings = new ListingCache(now);
     this.tagged = new TagIndexes(now);
-    this.young = new YoungObjects(now);
-    this.unsynced = new Unsynced(
-      () => openLatest(rootFd),
+    this.recentInodes = new RecentInodes(now);
+    this.unsynced = new DirtyObjects(
+      () => openSyncBarrier(rootFd),
       async () => {
         await run('sync', ['-f', `/proc/${process.pid}/fd/${rootFd}`]);
       },
     );
-    this.descriptors = [this.reach.directories, this.files.readers, this.files.writers];
-    this.sweeping = setInterval(() => this.sweep(), sweepEvery).unref();
+    this.descriptors = [this.locator.directories, this.files.readers, this.files.writers];
+    this.sweepTimer = setInterval(() => this.sweep(), sweepIntervalMs).unref();
   }
 
   get generation(): number {
@@ -95,11 +94,11 @@ export class DiskReader {
     return this.numbers.get(id).identity;
   }
 
-  /** Returns the path of a file, one character a byte, and the numbers by which whoever opens that path can tell that it is still this file. */
+  /** Returns a file's path as a byte string, with the device and inode to verify after opening it. */
   pathOf(id: ObjectId): { readonly path: string; readonly device: bigint; readonly inode: bigint } {
     return this.operation(() => {
       const { directory, place, stat } = this.find(this.numbers.get(id));
-      return { path: `${readlinkSync(at(directory), 'latin1')}/${place.name}`, device: stat.dev, inode: stat.ino };
+      return { path: `${readlinkSync(fdPath(directory), 'latin1')}/${place.name}`, device: stat.dev, inode: stat.ino };
     });
   }
 
@@ -107,18 +106,18 @@ export class DiskReader {
     return this.mounted?.(this.numbers.get(directory).identity, name) === true;
   }
 
-  /** Number of objects that have numbers. */
+  /** Number of objects with an id. */
   get objectCount(): number {
     return this.numbers.count;
   }
 
-  /** Runs one call of the tree. Afterwards closes descriptors that are not kept, and writes new numbers to the journal. */
+  /** Runs one tree operation, then closes evicted descriptors and journals new ids. */
   protected operation<Result>(act: () => Result): Result {
-    this.young.release();
+    this.recentInodes.release();
     try {
-      return onDisk(act);
+      return withTreeErrors(act);
     } finally {
-      for (const descriptors of this.descriptors) descriptors.settle();
+      for (const descriptors of this.descriptors) descriptors.closeEvicted();
       this.numbers.flush();
     }
   }
@@ -126,9 +125,9 @@ export class DiskReader {
   protected sweep(): void {
     for (const descriptors of this.descriptors) {
       descriptors.sweep();
-      descriptors.settle();
+      descriptors.closeEvicted();
     }
-    this.young.release();
+    this.recentInodes.release();
     this.numbers.retry();
   }
 
@@ -153,63 +152,63 @@ export class DiskReader {
   protected withDescriptor<Result>(id: ObjectId, act: (fd: number, object: KnownObject) => Result): Result {
     return this.operation(() => {
       const object = this.numbers.get(id);
-      if (object.kind === 'directory') return act(this.reach.directory(id), object);
+      if (object.kind === 'directory') return act(this.locator.directory(id), object);
       const { directory, place } = this.find(object);
-      return holding(directory, place.name, (fd, stat) => {
-        if (!this.reach.is(object, stat)) throw stale(`object ${id} was replaced a moment ago`);
+      return withPathFd(directory, place.name, (fd, stat) => {
+        if (!this.locator.is(object, stat)) throw staleError(`object ${id} was replaced a moment ago`);
         return act(fd, object);
       });
     });
   }
 
   protected statOf(object: KnownObject): BigIntStats {
-    if (object.kind === 'directory') return fstatSync(this.reach.directory(object.id), { bigint: true });
+    if (object.kind === 'directory') return fstatSync(this.locator.directory(object.id), { bigint: true });
     return this.find(object).stat;
   }
 
   protected find(object: KnownObject): LocatedObject {
-    return this.reach.find(object, this.files.writers.get(object.id) ?? this.files.readers.get(object.id));
+    return this.locator.find(object, this.files.writers.get(object.id) ?? this.files.readers.get(object.id));
   }
 
   lookup(directory: ObjectId, name: Name): ObjectId {
     return this.operation(() => {
-      const fd = this.reach.directory(directory);
+      const fd = this.locator.directory(directory);
       checkName(name);
       if (this.isMounted(directory, name)) throw new TreeError('ACCES', `${name} is a mount point`);
-      const stat = look(fd, name);
+      const stat = lstatAt(fd, name);
       if (stat === undefined) throw new TreeError('NOENT');
-      if (stat.dev !== this.reach.device) throw new TreeError('ACCES', `${name} is the mount point of another file system`);
+      if (stat.dev !== this.locator.device) throw new TreeError('ACCES', `${name} is the mount point of another file system`);
       return this.identify(directory, fd, name, stat).id;
     });
   }
 
-  /** Returns the object that was found under a name, and gives it a number if it has none. */
+  /** Returns the object for a directory entry, assigning an id if needed. */
   protected identify(parent: ObjectId, directory: number, name: Name, stat: BigIntStats): KnownObject {
     const identity = identityOf(stat);
     const place = { parent, name };
-    const known = this.reach.known(stat);
+    const known = this.locator.known(stat);
     if (known !== undefined && known.kind === kindOf(stat)) {
-      this.numbers.seen(known, place, Number(stat.nlink));
-      this.reach.found(known.id);
+      this.numbers.addLocation(known, place, Number(stat.nlink));
+      this.locator.found(known.id);
       return known;
     }
-    if (known !== undefined) this.gone(known);
-    if (this.young.isYoung(stat.birthtimeNs)) this.holdYoung(directory, name, stat);
+    if (known !== undefined) this.forgetObject(known);
+    if (this.recentInodes.isRecent(stat.birthtimeNs)) this.pinRecent(directory, name, stat);
     return this.numbers.add(identity, kindOf(stat), place);
   }
 
-  protected holdYoung(directory: number, name: Name, stat: BigIntStats): void {
-    holding(directory, name, (fd, held) => {
-      if (held.dev !== stat.dev || identityOf(held) !== identityOf(stat)) throw stale(`${name} was replaced a moment ago`);
-      this.young.hold(identityOf(held), reopen(fd, pathOnly));
+  protected pinRecent(directory: number, name: Name, stat: BigIntStats): void {
+    withPathFd(directory, name, (fd, held) => {
+      if (held.dev !== stat.dev || identityOf(held) !== identityOf(stat)) throw staleError(`${name} was replaced a moment ago`);
+      this.recentInodes.pin(identityOf(held), reopen(fd, O_PATH));
     });
   }
 
-  protected gone(object: KnownObject): void {
-    this.numbers.gone(object.id);
+  protected forgetObject(object: KnownObject): void {
+    this.numbers.remove(object.id);
     this.files.forget(object);
-    this.reach.directories.forget(object.id);
-    this.young.letGo(object.identity);
+    this.locator.directories.forget(object.id);
+    this.recentInodes.unpin(object.identity);
     this.unsynced.forget(object.id);
     this.listings.forget(object.id);
     this.tagged.forget(object.id);
@@ -218,64 +217,64 @@ export class DiskReader {
   parent(directory: ObjectId): ObjectId {
     if (directory === rootId) return rootId;
     return this.operation(() => {
-      const fd = this.reach.directory(directory);
+      const fd = this.locator.directory(directory);
       const object = this.numbers.get(directory);
       const [place] = object.places;
-      if (place !== undefined && this.reach.isAt(object, place)) return place.parent;
-      const path = this.reach.path(fd);
-      const parent = Array.isArray(path) ? this.reach.walk(path.slice(0, -1)) : undefined;
-      if (parent === undefined) throw stale(`directory ${directory} moves about`);
-      this.numbers.seen(object, { parent, name: path?.at(-1) ?? '' }, 1);
+      if (place !== undefined && this.locator.isAt(object, place)) return place.parent;
+      const path = this.locator.path(fd);
+      const parent = Array.isArray(path) ? this.locator.walk(path.slice(0, -1)) : undefined;
+      if (parent === undefined) throw staleError(`directory ${directory} is being moved`);
+      this.numbers.addLocation(object, { parent, name: path?.at(-1) ?? '' }, 1);
       return parent;
     });
   }
 
   *entries(directory: ObjectId, cookie: number): Iterable<DirectoryEntry> {
     for (let next: number | undefined = cookie; next !== undefined; ) {
-      const { entries, more } = this.someEntries(directory, next);
+      const { entries, more } = this.readEntryBatch(directory, next);
       yield* entries;
       next = more;
     }
   }
 
-  /** Returns the next entries, and the cookie after which the listing goes on; `more` is undefined at the end. */
-  protected someEntries(id: ObjectId, cookie: number): { readonly entries: readonly DirectoryEntry[]; readonly more: number | undefined } {
+  /** `more` is the cookie to resume after, or undefined at the end. */
+  protected readEntryBatch(id: ObjectId, cookie: number): { readonly entries: readonly DirectoryEntry[]; readonly more: number | undefined } {
     return this.operation(() => {
-      const directory = this.reach.directory(id);
+      const directory = this.locator.directory(id);
       const listing = this.listings.of(id, directory, fstatSync(directory, { bigint: true }), cookie > 2);
       const entries: DirectoryEntry[] = [];
       const from = indexAfter(listing, cookie);
-      const to = Math.min(from + entriesAtOnce, listing.names.length);
+      const to = Math.min(from + entriesPerBatch, listing.names.length);
       for (let index = from; index < to; index += 1) {
         const name = listing.names[index] ?? '';
         if (this.isMounted(id, name)) {
           entries.push({ name, id: noId, cookie: listing.cookies[index] ?? 0 });
           continue;
         }
-        const stat = look(directory, name);
+        const stat = lstatAt(directory, name);
         // The entry was removed since the directory was read, or is the mount point of another file system.
-        if (stat === undefined || stat.dev !== this.reach.device) continue;
+        if (stat === undefined || stat.dev !== this.locator.device) continue;
         entries.push({ name, id: this.listedId(id, directory, name, stat), cookie: listing.cookies[index] ?? 0 });
       }
       return { entries, more: to < listing.names.length ? listing.cookies[to - 1] : undefined };
     });
   }
 
-  /** Returns the id of an entry, or `noId` if another program replaces or removes it at this moment, because one entry must not fail the whole listing. */
+  /** Returns `noId` for a concurrently replaced or removed entry, so that the listing still succeeds. */
   private listedId(parent: ObjectId, directory: number, name: Name, stat: BigIntStats): ObjectId {
     try {
       return this.identify(parent, directory, name, stat).id;
     } catch (error) {
-      const told = diskError(error);
-      if (told instanceof TreeError && (told.code === 'STALE' || told.code === 'NOENT')) return noId;
+      const treeError = diskError(error);
+      if (treeError instanceof TreeError && (treeError.code === 'STALE' || treeError.code === 'NOENT')) return noId;
       throw error;
     }
   }
 
-  /** Returns an index of the tagged names in a directory. `anew` reads the directory again, after a name of the index was found to be missing. */
+  /** Returns a directory's tag index. `anew` forces a rescan after the index proved stale. */
   tags(directory: ObjectId, how?: 'anew'): TagIndex<true> {
     return this.operation(() => {
-      const fd = this.reach.directory(directory);
+      const fd = this.locator.directory(directory);
       const stat = fstatSync(fd, { bigint: true });
       return how === 'anew' ? this.tagged.scan(directory, fd, stat) : this.tagged.of(directory, fd, stat);
     });
@@ -283,7 +282,7 @@ export class DiskReader {
 
   /** Returns true if the directory has an entry of this name. */
   has(directory: ObjectId, name: Name): boolean {
-    return this.operation(() => name.length <= nameMax && look(this.reach.directory(directory), name) !== undefined);
+    return this.operation(() => name.length <= nameMax && lstatAt(this.locator.directory(directory), name) !== undefined);
   }
 
   readlink(id: ObjectId): string {
@@ -291,9 +290,9 @@ export class DiskReader {
       const object = this.numbers.get(id);
       const { directory, place, stat } = this.find(object);
       if (object.kind !== 'symlink') throw new TreeError('INVAL', 'not a symlink');
-      const target = readlinkSync(at(directory, place.name), { encoding: 'latin1' });
-      const after = look(directory, place.name);
-      if (after === undefined || !this.reach.is(object, after) || after.ctimeNs !== stat.ctimeNs) throw stale(`object ${id} was replaced a moment ago`);
+      const target = readlinkSync(fdPath(directory, place.name), { encoding: 'latin1' });
+      const after = lstatAt(directory, place.name);
+      if (after === undefined || !this.locator.is(object, after) || after.ctimeNs !== stat.ctimeNs) throw staleError(`object ${id} was replaced a moment ago`);
       return target;
     });
   }
@@ -313,12 +312,12 @@ export class DiskReader {
   async close(): Promise<void> {
     if (this.isClosed) return;
     this.isClosed = true;
-    clearInterval(this.sweeping);
+    clearInterval(this.sweepTimer);
     await this.limits.quotas?.close();
     await this.stable();
     await this.numbers.close();
     for (const descriptors of this.descriptors) descriptors.close();
-    this.young.close();
+    this.recentInodes.close();
     this.limits.acls?.close();
     closeSync(this.rootFd);
   }
@@ -326,6 +325,6 @@ export class DiskReader {
 
 /** Returns size and free space of the file system on which `fd` is open. */
 export function spaceOf(fd: number): Space {
-  const { bsize, blocks, bavail, files, ffree } = statfsSync(at(fd));
+  const { bsize, blocks, bavail, files, ffree } = statfsSync(fdPath(fd));
   return { totalBytes: blocks * bsize, freeBytes: bavail * bsize, totalObjects: files, freeObjects: ffree };
 }

@@ -1,4 +1,4 @@
-// The entries of the journal that keeps the object numbers of a disk tree (object-numbers.ts), and their reader.
+// Entry types and parser for a disk tree's object id journal.
 import { WireError } from '../../base/errors.ts';
 import { isSeries, type SeriesStart } from '../number-series.ts';
 import type { Kind, Name, ObjectId } from '../tree.ts';
@@ -6,20 +6,20 @@ import type { ExactTimes, Identity } from './object.ts';
 import { kinds } from './object-table.ts';
 
 export type Entry =
-  /** Begins the numbers of a new tree. */
+  /** Starts a new tree. */
   | { readonly start: { readonly generation: number; readonly root: Identity } }
-  /** Written when the journal is opened (`false`) and closed (`true`). If the last entry is not a closing one, the process ended in a crash. */
+  /** Written on open (`false`) and close (`true`). A journal that does not end with a close indicates a crash. */
   | { readonly closed: boolean; readonly next: ObjectId }
-  /** An opening, after which the numbers from `next` on belong to `series`. */
+  /** An open that assigns ids from `next` onwards to `series`. */
   | ({ readonly closed: false } & SeriesStart)
   | { readonly object: readonly [id: ObjectId, identity: Identity, kind: Kind, parent: ObjectId, name: Name] }
   | { readonly places: readonly [id: ObjectId, places: readonly (readonly [parent: ObjectId, name: Name])[]] }
   | { readonly times: readonly [id: ObjectId, ...nanoseconds: readonly (string | undefined | null)[]] }
   | { readonly gone: ObjectId }
-  /** An overlay file system copied the root up, which gave it another identity. */
+  /** An overlayfs copy-up changed the root's identity. */
   | { readonly root: Identity };
 
-/** Reads an entry. Throws `WireError` for anything else. A journal can have millions of entries, so this makes no intermediate objects. */
+/** Throws `WireError` if invalid. Avoids temporary objects, since a journal can have millions of entries. */
 export function readEntry(value: unknown): Entry {
   const entry = typeof value === 'object' && value !== null ? entryOf(value) : undefined;
   if (entry === undefined) throw new WireError('shape', 0, 'no entry about an object number');
@@ -77,18 +77,17 @@ function startEntry(value: unknown): Entry | undefined {
   return isId(generation) && typeof root === 'string' ? { start: { generation, root } } : undefined;
 }
 
-/** Returns true for a whole number of up to 32 bits; `next` may be one more than the last id. */
+/** Accepts 0 to 2^32, since `next` may be one past the last id. */
 function isId(value: unknown): value is ObjectId {
   return typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= 0x1_0000_0000;
 }
 
-/** Writes times as texts, because JSON has no numbers for nanoseconds since the epoch. */
-export function timesTexts(times: ExactTimes | undefined): readonly (string | undefined)[] {
+/** Uses strings, since nanosecond timestamps exceed JSON number precision. */
+export function serializeTimes(times: ExactTimes | undefined): readonly (string | undefined)[] {
   return [times?.atime?.disk, times?.atime?.exact, times?.mtime?.disk, times?.mtime?.exact].map((time) => time?.toString());
 }
 
-/** Reads times as `timesTexts` writes them. */
-export function timesFrom(texts: readonly (string | undefined | null)[]): ExactTimes | undefined {
+export function parseTimes(texts: readonly (string | undefined | null)[]): ExactTimes | undefined {
   const [atime, mtime] = [texts.slice(0, 2), texts.slice(2, 4)].map(([disk, exact]) =>
     typeof disk === 'string' && typeof exact === 'string' ? { disk: BigInt(disk), exact: BigInt(exact) } : undefined,
   );

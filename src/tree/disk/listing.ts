@@ -1,8 +1,7 @@
-// Lists the directories of a disk tree, in the order of cookies.
-// A name's cookie is a hash of the name, so a listing goes on at the right place after other entries have changed.
+// Lists a disk tree's directories in cookie order. Cookies are name hashes, so a listing resumes correctly after other entries change.
 import { type BigIntStats, readdirSync } from 'node:fs';
 import type { Name, ObjectId } from '../tree.ts';
-import { at } from './descriptors.ts';
+import { fdPath } from './descriptors.ts';
 
 interface Listing {
   readonly names: readonly Name[];
@@ -16,30 +15,27 @@ interface Scanned extends Listing {
   readonly ctimeNs: bigint;
   /** Time at which the directory was read, in milliseconds since the epoch. */
   readonly readAt: number;
-  /** Cookies of names whose hash was already another name's. They are kept when the name is removed. */
+  /** Cookies reassigned after a hash collision. Retained even after the name is removed. */
   readonly moved: ReadonlyMap<Name, number>;
 }
 
-/** Cookies begin at 3, because 1 and 2 are `.` and `..`, and have 32 bits, because NFSv2 has no more. */
+/** 1 and 2 are `.` and `..`. NFSv2 limits cookies to 32 bits. */
 const firstCookie = 3;
 const cookieSpan = 2 ** 32 - firstCookie;
 
-/**
- * Age of a directory's last change from which the directory's time can be trusted, in milliseconds. A change in the same tick of the kernel's clock, up to
- * 10 ms, does not change the time again.
- */
-const settledAfter = 20;
+/** More recent directory timestamps are not trusted, since a second change in the same kernel tick (up to 10 ms) leaves them unchanged. */
+const timestampSlackMs = 20;
 
-/** Longest time for which a listing that has begun uses the same names, in milliseconds. It need not show later changes (readdir(3)). */
-const goOnFor = 1000;
+/** How long a listing in progress may use stale names, as readdir(3) allows. */
+const snapshotTtlMs = 1000;
 
-/** Most names that are kept for all directories together; they take about 50 MB. */
-const namesMax = 500_000;
+/** For all directories together; about 50 MB. */
+const maxCachedNames = 500_000;
 
-/** Most names of one directory whose cookies are remembered because of equal hashes. There are more only if somebody has created such names on purpose. */
-const movedMax = 10_000;
+/** Per directory. Only deliberately crafted names exceed this. */
+const maxCollisions = 10_000;
 
-export class Listings {
+export class ListingCache {
   private readonly scanned = new Map<ObjectId, Scanned>();
   private readonly now: () => number;
   private names = 0;
@@ -48,28 +44,28 @@ export class Listings {
     this.now = now;
   }
 
-  /** Returns the names in a directory. `goesOn`: for a listing that has begun, the names may be those of a moment ago. */
-  of(id: ObjectId, directory: number, stat: BigIntStats, goesOn: boolean): Listing {
+  /** Returns a directory's names, which may be slightly stale if `isContinuation`. */
+  of(id: ObjectId, directory: number, stat: BigIntStats, isContinuation: boolean): Listing {
     const known = this.scanned.get(id);
     const now = this.now();
     if (known !== undefined) {
-      const settled = Math.abs(known.readAt - Number(known.ctimeNs / 1_000_000n)) > settledAfter;
+      const settled = Math.abs(known.readAt - Number(known.ctimeNs / 1_000_000n)) > timestampSlackMs;
       if (settled && known.mtimeNs === stat.mtimeNs && known.ctimeNs === stat.ctimeNs) return known;
-      if (goesOn && now - known.readAt < goOnFor && now >= known.readAt) return known;
+      if (isContinuation && now - known.readAt < snapshotTtlMs && now >= known.readAt) return known;
     }
-    const names = readdirSync(at(directory), { encoding: 'latin1' });
-    const moved = known !== undefined && known.moved.size < movedMax ? known.moved : new Map<Name, number>();
+    const names = readdirSync(fdPath(directory), { encoding: 'latin1' });
+    const moved = known !== undefined && known.moved.size < maxCollisions ? known.moved : new Map<Name, number>();
     const scanned = { ...withCookies(names, moved), mtimeNs: stat.mtimeNs, ctimeNs: stat.ctimeNs, readAt: now };
-    this.keep(id, scanned);
+    this.store(id, scanned);
     return scanned;
   }
 
-  private keep(id: ObjectId, scanned: Scanned): void {
+  private store(id: ObjectId, scanned: Scanned): void {
     this.forget(id);
     this.scanned.set(id, scanned);
     this.names += scanned.names.length;
     for (const oldest of this.scanned.keys()) {
-      if (this.names <= namesMax || oldest === id) break;
+      if (this.names <= maxCachedNames || oldest === id) break;
       this.forget(oldest);
     }
   }
@@ -92,13 +88,10 @@ export function indexAfter({ cookies }: Listing, cookie: number): number {
   return low;
 }
 
-/** Factor that combines a cookie and the index of its name in one number for sorting: there is room for 2^21 names and 2^32 cookies. */
+/** Packs a 32-bit cookie and a 21-bit index into one sort key. */
 const indexSpan = 2 ** 21;
 
-/**
- * Returns names and cookies in the order of the cookies. If two names have the same hash, which happens once in 40,000 names, the later one gets the next
- * free cookie and keeps it as long as `moved` has it.
- */
+/** Sorts names by cookie. On a hash collision (once in 40,000 names) the later name gets the next free cookie, recorded in `moved`. */
 export function withCookies(names: readonly Name[], moved: ReadonlyMap<Name, number>): Listing & { readonly moved: ReadonlyMap<Name, number> } {
   if (names.length >= indexSpan) return withCookiesOfMany(names, moved);
   const keys = new Float64Array(names.length);
@@ -106,7 +99,7 @@ export function withCookies(names: readonly Name[], moved: ReadonlyMap<Name, num
     keys[index] = (moved.get(name) ?? cookieOf(name)) * indexSpan + index;
   });
   keys.sort();
-  return place(
+  return assignCookies(
     [...keys].map((key) => names[key % indexSpan] ?? ''),
     moved,
   );
@@ -114,13 +107,13 @@ export function withCookies(names: readonly Name[], moved: ReadonlyMap<Name, num
 
 function withCookiesOfMany(names: readonly Name[], moved: ReadonlyMap<Name, number>) {
   const keyed = names.map((name) => ({ name, cookie: moved.get(name) ?? cookieOf(name) }));
-  return place(
+  return assignCookies(
     keyed.sort((one, other) => one.cookie - other.cookie).map(({ name }) => name),
     moved,
   );
 }
 
-function place(names: readonly Name[], moved: ReadonlyMap<Name, number>): Listing & { readonly moved: ReadonlyMap<Name, number> } {
+function assignCookies(names: readonly Name[], moved: ReadonlyMap<Name, number>): Listing & { readonly moved: ReadonlyMap<Name, number> } {
   const cookies = new Float64Array(names.length);
   const movedNow = new Map(moved);
   let last = firstCookie - 1;
@@ -134,10 +127,7 @@ function place(names: readonly Name[], moved: ReadonlyMap<Name, number>): Listin
   return { names, cookies, moved: movedNow };
 }
 
-/**
- * Returns the hash of a name: FNV-1a, then the last step of MurmurHash3, so that names which differ in one digit spread over the whole range. The last
- * numbers are left free for names whose hash is taken.
- */
+/** FNV-1a with the MurmurHash3 finalizer, to spread similar names. The top of the range is reserved for collisions. */
 export function cookieOf(name: Name): number {
   let hash = 0x811c9dc5;
   for (let index = 0; index < name.length; index += 1) hash = Math.imul(hash ^ name.charCodeAt(index), 0x01000193);

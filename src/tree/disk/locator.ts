@@ -1,57 +1,55 @@
-// Finds an object of a disk tree by its number, also after other programs have moved it.
+// Locates a disk tree object by id, even after another process has moved it.
 import { type BigIntStats, closeSync, constants, fstatSync, openSync, readlinkSync } from 'node:fs';
 import { systemCode } from '../../base/errors.ts';
 import { type Name, type ObjectId, TreeError } from '../tree.ts';
-import { at, Descriptors, holdDirectory, look, pathOnly, stale } from './descriptors.ts';
+import { fdPath, DescriptorCache, openDirectoryAt, lstatAt, O_PATH, staleError } from './descriptors.ts';
 import { rootId } from './numbered-objects.ts';
-import { type Identity, identityOf, kindOf, lowerIdentityOf, type Mounted, onDisk } from './object.ts';
+import { type Identity, identityOf, kindOf, lowerIdentityOf, type IsMountPoint, withTreeErrors } from './object.ts';
 import type { ObjectNumbers } from './object-numbers.ts';
-import type { KnownObject, Place } from './object-table.ts';
+import type { KnownObject, EntryLocation } from './object-table.ts';
 import { type Components, search } from './search.ts';
 
-/** An object, with the directory that contains it. The directory's descriptor is valid until the call of the tree ends. */
+/** The `directory` descriptor is valid until the tree operation ends. */
 export interface LocatedObject {
   readonly object: KnownObject;
   readonly directory: number;
-  readonly place: Place;
+  readonly place: EntryLocation;
   readonly stat: BigIntStats;
 }
 
-/** Returns the object that was found under a name, and gives it a number if it has none. */
+/** Returns the object for a directory entry, assigning an id if needed. */
 type Identify = (parent: ObjectId, directory: number, name: Name, stat: BigIntStats) => KnownObject;
 
-/** Most directories that are kept open. A path with more directories is walked again each time. */
-const directoriesMax = 256;
+/** Deeper paths are walked again each time. */
+const maxOpenDirectories = 256;
 
-/** Most directories of one path. A longer path counts as a circle. */
-const depthMax = 4096;
+/** A deeper path is treated as a cycle. */
+const maxDepth = 4096;
 
-/** Most directory entries that searches may look at without a pause. */
+/** Token bucket size, in directory entries scanned. */
 const searchBudget = 20_000;
-/** Directory entries by which this budget grows each second, so that searches for lost objects take a tenth of the time at most. */
+/** Limits searches for lost objects to a tenth of the run time. */
 const searchRefillPerSecond = 20_000;
-/** Time after which an object that was not found is searched for again, in milliseconds. */
-const searchAgain = 10_000;
-/** Most objects that are remembered as not found. */
-const lostMax = 10_000;
+const searchRetryMs = 10_000;
+const maxLostObjects = 10_000;
 
 export class Locator {
   readonly root: number;
-  /** Device number of the root's file system. Other file systems that are mounted in the tree do not belong to it. */
+  /** The root's device. File systems mounted below it are not part of the tree. */
   readonly device: bigint;
-  readonly directories = new Descriptors(directoriesMax);
+  readonly directories = new DescriptorCache(maxOpenDirectories);
   private readonly numbers: ObjectNumbers;
   private readonly now: () => number;
   private readonly identify: Identify;
-  /** Objects that were not found, with the time until which they are not searched for again. */
+  /** Negative cache: the earliest time to search for each object again. */
   private readonly lost = new Map<ObjectId, number>();
   private allowance = searchBudget;
   private allowanceAt: number;
 
   private readonly isOverlay: boolean;
-  private readonly mounted: Mounted | undefined;
+  private readonly mounted: IsMountPoint | undefined;
 
-  constructor(root: number, numbers: ObjectNumbers, now: () => number, identify: Identify, isOverlay: boolean, mounted?: Mounted) {
+  constructor(root: number, numbers: ObjectNumbers, now: () => number, identify: Identify, isOverlay: boolean, mounted?: IsMountPoint) {
     this.isOverlay = isOverlay;
     this.mounted = mounted;
     this.root = root;
@@ -62,26 +60,23 @@ export class Locator {
     this.allowanceAt = now();
   }
 
-  /** Returns true if `stat` belongs to the object, and not to another one that has its name or inode number now. */
+  /** Whether `stat` is this object, rather than one that reused its name or inode number. */
   is(object: { readonly identity: Identity }, stat: BigIntStats): boolean {
     return stat.dev === this.device && (identityOf(stat) === object.identity || (this.isOverlay && lowerIdentityOf(stat) === object.identity));
   }
 
-  /** Returns the object that `stat` belongs to, if it has a number. Another program may have copied the object up since it got that number. */
+  /** Returns the known object for `stat`, even after a copy-up by another process. */
   known(stat: BigIntStats): KnownObject | undefined {
     return this.numbers.find(identityOf(stat)) ?? (this.isOverlay ? this.numbers.find(lowerIdentityOf(stat)) : undefined);
   }
 
-  /**
-   * Returns the present path of the object behind `fd`, from the root. Undefined if the object is outside of the tree or its name was removed; `tooDeep` if
-   * the path is too long for the kernel.
-   */
+  /** Returns the current path of `fd` relative to the root: undefined if unlinked or outside the tree, `tooDeep` on ENAMETOOLONG. */
   path(fd: number): Components | 'tooDeep' | undefined {
     let path: string;
     let root: string;
     try {
-      path = readlinkSync(at(fd), { encoding: 'latin1' });
-      root = readlinkSync(at(this.root), { encoding: 'latin1' });
+      path = readlinkSync(fdPath(fd), { encoding: 'latin1' });
+      root = readlinkSync(fdPath(this.root), { encoding: 'latin1' });
     } catch (error) {
       if (systemCode(error) === 'ENAMETOOLONG') return 'tooDeep';
       throw error;
@@ -89,7 +84,7 @@ export class Locator {
     if (path === root) return [];
     const prefix = root === '/' ? root : `${root}/`;
     if (!path.startsWith(prefix)) return undefined;
-    if (path.endsWith(' (deleted)') && !isDirectoryThere(fd)) return undefined;
+    if (path.endsWith(' (deleted)') && !directoryExists(fd)) return undefined;
     return path.slice(prefix.length).split('/');
   }
 
@@ -101,12 +96,12 @@ export class Locator {
 
   private isBelowRoot(start: number): boolean {
     const root = fstatSync(this.root, { bigint: true });
-    let fd = openSync(at(start, '..'), pathFlags);
+    let fd = openSync(fdPath(start, '..'), pathFlags);
     try {
-      for (let depth = 0; depth < depthMax; depth += 1) {
+      for (let depth = 0; depth < maxDepth; depth += 1) {
         const stat = fstatSync(fd, { bigint: true });
         if (stat.dev === root.dev && stat.ino === root.ino) return true;
-        const above = openSync(at(fd, '..'), pathFlags);
+        const above = openSync(fdPath(fd, '..'), pathFlags);
         closeSync(fd);
         fd = above;
       }
@@ -116,10 +111,7 @@ export class Locator {
     }
   }
 
-  /**
-   * Returns a descriptor of a directory, which is valid until the call of the tree ends. Throws STALE if the directory is not in the tree any more, and
-   * NOTDIR for another kind of object.
-   */
+  /** Returns a descriptor valid until the tree operation ends. Throws STALE if the directory has left the tree, or NOTDIR. */
   directory(id: ObjectId): number {
     if (id === rootId) return this.root;
     const open = this.openDirectory(id);
@@ -136,38 +128,38 @@ export class Locator {
   private openDirectory(id: ObjectId): number | undefined {
     const fd = this.directories.get(id);
     if (fd === undefined) return undefined;
-    if (onDisk(() => this.isInside(fd))) return fd;
+    if (withTreeErrors(() => this.isInside(fd))) return fd;
     this.directories.forget(id);
     return undefined;
   }
 
-  /** Opens the directories that lead to a directory, beginning below the last one that is open. */
+  /** Opens each directory from the nearest open ancestor down to `target`. */
   private descend(target: KnownObject): number {
     const chain: KnownObject[] = [];
     let fd: number | undefined;
     for (let object = target; fd === undefined; ) {
-      if (chain.push(object) > depthMax) throw stale('the records of where directories are go round in a circle');
+      if (chain.push(object) > maxDepth) throw staleError('the recorded directory locations form a cycle');
       const parent = object.places[0]?.parent;
       fd = parent === undefined || parent === rootId ? this.root : this.openDirectory(parent);
       if (fd === undefined && parent !== undefined) object = this.numbers.get(parent);
     }
-    for (const object of chain.reverse()) fd = this.step(fd, object);
+    for (const object of chain.reverse()) fd = this.openChild(fd, object);
     return fd;
   }
 
-  /** Opens a directory below another one; searches for it if it is not there any more. */
-  private step(above: number, object: KnownObject): number {
+  /** Falls back to a search if the directory has moved. */
+  private openChild(above: number, object: KnownObject): number {
     const name = object.places[0]?.name;
-    const fd = (name === undefined ? undefined : this.holdIf(above, name, object)) ?? this.searchDirectory(object);
+    const fd = (name === undefined ? undefined : this.openIfSame(above, name, object)) ?? this.searchDirectory(object);
     this.directories.add(object.id, fd);
     return fd;
   }
 
   /** Opens the directory `object` if it is under this name. */
-  private holdIf(above: number, name: Name, object: KnownObject): number | undefined {
+  private openIfSame(above: number, name: Name, object: KnownObject): number | undefined {
     let fd: number;
     try {
-      fd = holdDirectory(above, name);
+      fd = openDirectoryAt(above, name);
     } catch (error) {
       if (['ENOENT', 'ENOTDIR', 'ELOOP', 'ESTALE'].includes(systemCode(error) ?? '')) return undefined;
       throw error;
@@ -179,23 +171,22 @@ export class Locator {
 
   private searchDirectory(object: KnownObject): number {
     const { directory, place } = this.search(object);
-    const fd = this.holdIf(directory, place.name, object);
-    if (fd === undefined) throw stale(`object ${object.id} moves about`);
+    const fd = this.openIfSame(directory, place.name, object);
+    if (fd === undefined) throw staleError(`object ${object.id} is being moved`);
     return fd;
   }
 
-  /** Finds an object at one of its known places, else by its descriptor, else by searching. Throws STALE if it is not in the tree. */
+  /** Tries the known locations, then the descriptor's path, then a search. Throws STALE if the object is not in the tree. */
   find(object: KnownObject, descriptor?: number): LocatedObject {
     for (const place of object.places) {
-      const reached = this.tryPlace(object, place);
-      if (reached !== undefined) return reached;
+      const located = this.tryLocation(object, place);
+      if (located !== undefined) return located;
     }
-    const path = descriptor === undefined ? undefined : onDisk(() => this.path(descriptor));
+    const path = descriptor === undefined ? undefined : withTreeErrors(() => this.path(descriptor));
     return (Array.isArray(path) ? this.tryPath(object, path) : undefined) ?? this.search(object);
   }
 
-  /** Returns the object if it is at this place. */
-  private tryPlace(object: KnownObject, place: Place): LocatedObject | undefined {
+  private tryLocation(object: KnownObject, place: EntryLocation): LocatedObject | undefined {
     let directory: number;
     try {
       directory = this.directory(place.parent);
@@ -203,23 +194,22 @@ export class Locator {
       if (error instanceof TreeError && (error.code === 'STALE' || error.code === 'NOTDIR')) return undefined;
       throw error;
     }
-    const stat = onDisk(() => look(directory, place.name));
+    const stat = withTreeErrors(() => lstatAt(directory, place.name));
     return stat !== undefined && this.is(object, stat) ? { object, directory, place, stat } : undefined;
   }
 
-  /** Returns true if the object is at this place. */
-  isAt(object: KnownObject, place: Place): boolean {
-    return this.tryPlace(object, place) !== undefined;
+  isAt(object: KnownObject, place: EntryLocation): boolean {
+    return this.tryLocation(object, place) !== undefined;
   }
 
-  /** Returns the object if it is at this path, and remembers the place. */
+  /** Records the new location if the object is at `path`. */
   private tryPath(object: KnownObject, path: Components): LocatedObject | undefined {
     const name = path.at(-1);
     if (name === undefined) return undefined;
     const parent = this.walk(path.slice(0, -1));
-    const reached = parent === undefined ? undefined : this.tryPlace(object, { parent, name });
-    if (reached !== undefined) this.numbers.seen(object, reached.place, Number(reached.stat.nlink));
-    return reached;
+    const located = parent === undefined ? undefined : this.tryLocation(object, { parent, name });
+    if (located !== undefined) this.numbers.addLocation(object, located.place, Number(located.stat.nlink));
+    return located;
   }
 
   /** Returns the id of the directory at a path from the root; undefined if there is none. */
@@ -227,7 +217,7 @@ export class Locator {
     let id = rootId;
     for (const name of path) {
       const directory = this.directory(id);
-      const stat = onDisk(() => look(directory, name));
+      const stat = withTreeErrors(() => lstatAt(directory, name));
       if (stat === undefined || stat.dev !== this.device || kindOf(stat) !== 'directory') return undefined;
       id = this.identify(id, directory, name, stat).id;
     }
@@ -236,45 +226,45 @@ export class Locator {
 
   private search(object: KnownObject): LocatedObject {
     const now = this.now();
-    if (now < (this.lost.get(object.id) ?? 0)) throw stale(`object ${object.id} was looked for a moment ago`);
+    if (now < (this.lost.get(object.id) ?? 0)) throw staleError(`object ${object.id} was looked for a moment ago`);
     this.allowance = Math.min(searchBudget, this.allowance + (Math.max(now - this.allowanceAt, 0) * searchRefillPerSecond) / 1000);
     this.allowanceAt = now;
     const looksLike = (stat: BigIntStats) => this.is(object, stat);
-    const { path, looked } = onDisk(() =>
+    const { path, looked } = withTreeErrors(() =>
       search({ root: this.root, device: this.device, kind: object.kind, looksLike, near: this.lastSeen(object), most: this.allowance, mounted: this.mounted }),
     );
     this.allowance -= looked;
-    const reached = path === undefined ? undefined : this.tryPath(object, path);
-    if (reached === undefined) {
-      if (this.lost.size >= lostMax) this.lost.clear();
-      this.lost.set(object.id, now + searchAgain);
-      throw stale(`object ${object.id} is not where it was, nor anywhere near`);
+    const located = path === undefined ? undefined : this.tryPath(object, path);
+    if (located === undefined) {
+      if (this.lost.size >= maxLostObjects) this.lost.clear();
+      this.lost.set(object.id, now + searchRetryMs);
+      throw staleError(`object ${object.id} is not where it was, nor anywhere near`);
     }
     this.lost.delete(object.id);
-    return reached;
+    return located;
   }
 
   /** Returns the path of the directory in which an object was last seen, as far as it is known. */
   private lastSeen(object: KnownObject): Components {
     const path: Name[] = [];
-    for (let at = object.places[0]?.parent; at !== undefined && at !== rootId && path.length < depthMax; ) {
-      const place: Place | undefined = this.numbers.known(at)?.places[0];
+    for (let at = object.places[0]?.parent; at !== undefined && at !== rootId && path.length < maxDepth; ) {
+      const place: EntryLocation | undefined = this.numbers.known(at)?.places[0];
       if (place !== undefined) path.unshift(place.name);
       at = place?.parent;
     }
     return path;
   }
 
-  /** Notes that an object was seen, so that it may be searched for at once if it is lost again. */
+  /** Removes the object from the negative cache. */
   found(id: ObjectId): void {
     if (this.lost.size > 0) this.lost.delete(id);
   }
 }
 
-const pathFlags = pathOnly | constants.O_DIRECTORY;
+const pathFlags = O_PATH | constants.O_DIRECTORY;
 
-/** Returns true if the directory behind `fd` exists. The kernel adds ` (deleted)` to the path of a removed one, but a name can also end so. */
-function isDirectoryThere(fd: number): boolean {
+/** The kernel appends ` (deleted)` to a removed directory's path, but a real name can end that way too. */
+function directoryExists(fd: number): boolean {
   const stat = fstatSync(fd, { bigint: true });
   return stat.isDirectory() && stat.nlink > 0n;
 }

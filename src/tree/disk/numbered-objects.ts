@@ -1,15 +1,15 @@
-// The numbered objects of a disk tree in memory, as the entries of its journal describe them.
+// In-memory state of a disk tree's object id journal.
 import { NumberSeries } from '../number-series.ts';
 import { type ObjectId, TreeError } from '../tree.ts';
-import { type Entry, timesFrom, timesTexts } from './journal-entry.ts';
+import { type Entry, parseTimes, serializeTimes } from './journal-entry.ts';
 import { type KnownObject, ObjectTable } from './object-table.ts';
 
 export const rootId: ObjectId = 1;
-/** First number for objects other than the root. Those before are reserved: cookies begin at 3, and `noId` is in listings. */
+/** Lower ids are reserved: cookies start at 3, and listings use `noId`. */
 const firstId: ObjectId = 16;
 
 export class NumberedObjects {
-  /** Random number of this table of numbers. File handles that were made with another table are stale. */
+  /** Random per table. File handles from another generation are stale. */
   generation = 0;
   readonly objects = new ObjectTable();
   next: ObjectId = firstId;
@@ -31,7 +31,7 @@ export class NumberedObjects {
       this.update(id, { places: places.map(([parent, name]) => ({ parent, name })) });
     } else if ('times' in entry) {
       const [id, ...times] = entry.times;
-      this.update(id, { times: timesFrom(times) });
+      this.update(id, { times: parseTimes(times) });
     } else if ('gone' in entry) {
       this.objects.drop(entry.gone);
     } else if ('root' in entry) {
@@ -56,12 +56,12 @@ export class NumberedObjects {
     for (const start of this.series.starts) yield { closed: false, ...start };
     for (const id of this.objects.ids()) {
       const object = this.objects.get(id);
-      if (id === rootId || object === undefined) continue; // removed since the snapshot began; a later line of the journal says so
+      if (id === rootId || object === undefined) continue; // removed during the snapshot, which a later journal entry records
       const { identity, kind, places, times } = object;
       const [first, ...more] = places;
       yield { object: [id, identity, kind, first?.parent ?? rootId, first?.name ?? ''] };
       if (first === undefined || more.length > 0) yield { places: [id, places.map(({ parent, name }) => [parent, name])] };
-      if (times !== undefined) yield { times: [id, ...timesTexts(times)] };
+      if (times !== undefined) yield { times: [id, ...serializeTimes(times)] };
     }
     yield { closed: false, next: this.next };
   }

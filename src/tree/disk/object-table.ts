@@ -1,22 +1,20 @@
-// Stores the numbered objects of a disk tree outside of the JavaScript heap.
-// An object takes some 60 bytes, so that a small machine has room for a million.
+// Off-heap table of a disk tree's objects. At about 60 bytes each, a million fit on a small machine.
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { Kind, Name, ObjectId } from '../tree.ts';
 import type { ExactTime, ExactTimes, Identity } from './object.ts';
 
-/** A name in a directory, under which an object was seen. */
-export interface Place {
+export interface EntryLocation {
   readonly parent: ObjectId;
   readonly name: Name;
 }
 
-/** An object that has a number. */
+/** An object with an assigned id. */
 export interface KnownObject {
   readonly id: ObjectId;
   readonly identity: Identity;
   readonly kind: Kind;
-  /** Places where the object was seen, the latest first. Other programs may have moved it since. */
-  places: readonly Place[];
+  /** Last known locations, newest first. May be outdated. */
+  places: readonly EntryLocation[];
   times: ExactTimes | undefined;
 }
 
@@ -30,20 +28,18 @@ const numberAt = 8;
 const lengthAt = 12;
 const headerBytes = 16;
 
-/** First size of the memory for records, in bytes. */
-const leastBytes = 1 << 16;
-/** Bytes of memory for each chain of the hash tables: about one record. */
-const bytesPerChain = 64;
+const minArenaBytes = 1 << 16;
+/** About one record per hash bucket. */
+const bytesPerBucket = 64;
 
-/** Bytes of older records that are moved for each byte that is stored, so that all have moved long before the new memory is full. */
+/** Bytes migrated per byte stored, so that migration finishes well before the new arena fills. */
 const movedPerByte = 8;
 
 export class ObjectTable {
-  private current = new Records(leastBytes);
-  /** The memory that became full. Its records move a few at a time, because a million at once would keep all clients waiting. */
-  private older: Records | undefined;
+  private current = new RecordArena(minArenaBytes);
+  /** The previous, full arena. Migrated incrementally, since moving a million records at once would stall all clients. */
+  private older: RecordArena | undefined;
 
-  /** Number of objects. */
   get count(): number {
     return this.current.count + (this.older?.count ?? 0);
   }
@@ -56,15 +52,15 @@ export class ObjectTable {
     return this.current.find(identity) ?? this.older?.find(identity);
   }
 
-  /** Stores an object in the place of the one that had its number. */
+  /** Inserts or replaces by id. */
   put(object: KnownObject): void {
     this.drop(object.id);
     const record = encode(object);
     this.older?.moveTo(this.current, movedPerByte * record.length);
     if (this.older?.count === 0) this.older = undefined;
-    if (!this.current.hasRoom(record.length)) {
+    if (!this.current.hasSpace(record.length)) {
       this.older = this.current;
-      this.current = new Records(Math.max(leastBytes, 2 * (this.older.liveBytes + record.length)));
+      this.current = new RecordArena(Math.max(minArenaBytes, 2 * (this.older.liveBytes + record.length)));
       this.older.successor = this.current;
     }
     this.current.append(record);
@@ -75,21 +71,21 @@ export class ObjectTable {
     this.older?.drop(id);
   }
 
-  /** Yields the numbers of all objects. If the table is changed meanwhile, a number can come again. */
+  /** May yield an id twice if the table changes meanwhile. */
   *ids(): Iterable<ObjectId> {
-    for (let records: Records | undefined = this.older ?? this.current; records !== undefined; records = records.successor) yield* records.ids();
+    for (let records: RecordArena | undefined = this.older ?? this.current; records !== undefined; records = records.successor) yield* records.ids();
   }
 }
 
-/** Records in memory of a fixed size, one after the other. Removed ones keep their room. */
-class Records {
-  /** The memory to which these records move. */
-  successor: Records | undefined;
+/** A fixed-size, append-only buffer. Space of removed records is not reused. */
+class RecordArena {
+  /** The arena that these records migrate to. */
+  successor: RecordArena | undefined;
   private readonly records: Buffer;
-  /** Hash tables: position of the first record of each chain; 0 for an empty chain. */
+  /** Hash buckets: the offset of each chain's first record, or 0. */
   private readonly byNumber: Uint32Array;
   private readonly byIdentity: Uint32Array;
-  /** Position of the first record that has not moved. */
+  /** Offset of the first unmigrated record. */
   private start = headerBytes;
   private end = headerBytes;
   liveBytes = 0;
@@ -97,21 +93,21 @@ class Records {
 
   constructor(size: number) {
     this.records = Buffer.alloc(size);
-    this.byNumber = new Uint32Array(Math.ceil(size / bytesPerChain));
+    this.byNumber = new Uint32Array(Math.ceil(size / bytesPerBucket));
     this.byIdentity = new Uint32Array(this.byNumber.length);
   }
 
-  hasRoom(bytes: number): boolean {
+  hasSpace(bytes: number): boolean {
     return this.end + bytes <= this.records.length;
   }
 
   get(id: ObjectId): KnownObject | undefined {
-    const at = this.where(id);
+    const at = this.offsetOf(id);
     return at === 0 ? undefined : decode(this.records, at);
   }
 
-  /** Returns the position of an object's record; 0 if there is none. */
-  private where(id: ObjectId): number {
+  /** Returns 0 if the id is absent. */
+  private offsetOf(id: ObjectId): number {
     if (id === 0) return 0; // a file handle may contain 0, but no object has this number
     let at = this.byNumber[id % this.byNumber.length] ?? 0;
     while (at !== 0 && this.records.readUInt32BE(at + numberAt) !== id) at = this.records.readUInt32BE(at + nextByNumber);
@@ -127,7 +123,7 @@ class Records {
   }
 
   drop(id: ObjectId): void {
-    const at = this.where(id);
+    const at = this.offsetOf(id);
     if (at === 0) return;
     this.records.writeUInt32BE(0, at + numberAt);
     this.liveBytes -= this.records.readUInt32BE(at + lengthAt);
@@ -151,8 +147,8 @@ class Records {
     this.count += 1;
   }
 
-  /** Moves the first records, until they make `bytes` or none is left. */
-  moveTo(target: Records, bytes: number): void {
+  /** Migrates at least `bytes` of records, or all that remain. */
+  moveTo(target: RecordArena, bytes: number): void {
     const left = Math.max(0, this.liveBytes - bytes);
     while (this.liveBytes > left) {
       const at = this.start;
@@ -218,7 +214,7 @@ function readTime(reader: ByteReader): ExactTime | undefined {
   return { disk: BigInt.asIntN(64, reader.u64()), exact: BigInt.asIntN(64, reader.u64()) };
 }
 
-/** Writes a text, one character a byte (latin1), as the names of trees have it. */
+/** Writes a length-prefixed byte string (latin1). */
 function writeText(writer: ByteWriter, text: string): void {
   writer.u16(text.length);
   writer.put(Buffer.from(text, 'latin1'));

@@ -1,17 +1,17 @@
-// Reads identity and attributes of an object from statx(2), and converts errors of the file system. For disk trees.
+// Converts statx(2) results and file system errors for disk trees.
 import type { BigIntStats } from 'node:fs';
-import { sentence, systemCode } from '../../base/errors.ts';
+import { errorMessage, systemCode } from '../../base/errors.ts';
 import { fromNanoseconds } from '../timestamp.ts';
 import { type Attributes, type Device, type Kind, type Name, nameMax, type ObjectAcl, type ObjectId, TreeError, type TreeErrorCode } from '../tree.ts';
 
-/** Inode number and time of creation. Inode numbers are used again, but not with the same time (docs/decisions/disk-tree.md). */
+/** Inode number and birth time, which together survive inode reuse (docs/decisions/disk-tree.md). */
 export type Identity = string;
 
 export function identityOf(stat: BigIntStats): Identity {
   return `${stat.ino}.${stat.birthtimeNs}`;
 }
 
-/** Returns the identity that an object of an overlay file system had in a lower layer without times of creation, such as a squashfs. */
+/** Returns the identity before an overlayfs copy-up from a lower layer without birth times, such as squashfs. */
 export function lowerIdentityOf(stat: BigIntStats): Identity {
   return `${stat.ino}.0`;
 }
@@ -20,10 +20,10 @@ export function inodeIn(identity: Identity): string {
   return identity.slice(0, identity.indexOf('.'));
 }
 
-/** Returns true if another tree is mounted on a name in a directory. */
-export type Mounted = (directory: Identity, name: Name) => boolean;
+/** Whether another tree is mounted on a directory entry. */
+export type IsMountPoint = (directory: Identity, name: Name) => boolean;
 
-/** A time that a client has set, and the time that the disk stored, because Node sets times in whole microseconds. Both in nanoseconds since the epoch. */
+/** A time as set by a client and as stored, since Node truncates to microseconds. Both in nanoseconds since the epoch. */
 export interface ExactTime {
   readonly disk: bigint;
   readonly exact: bigint;
@@ -65,21 +65,21 @@ export function attributesFrom(id: ObjectId, stat: BigIntStats, times: ExactTime
     size: Number(stat.size),
     allocated: kind === 'file' ? allocatedOf(stat) : undefined,
     device: kind === 'block' || kind === 'character' ? deviceOf(stat.rdev) : undefined,
-    atime: fromNanoseconds(exactly(stat.atimeNs, times?.atime)),
-    mtime: fromNanoseconds(exactly(stat.mtimeNs, times?.mtime)),
+    atime: fromNanoseconds(exactTimeOf(stat.atimeNs, times?.atime)),
+    mtime: fromNanoseconds(exactTimeOf(stat.mtimeNs, times?.mtime)),
     ctime: fromNanoseconds(stat.ctimeNs),
     acl,
   };
 }
 
-/** Returns the bytes on disk if holes make them less than the size; otherwise undefined. */
+/** Returns the allocated bytes of a sparse file; otherwise undefined. */
 export function allocatedOf({ blocks, size }: BigIntStats): number | undefined {
   const allocated = blocks * sectorBytes;
   return allocated < size ? Number(allocated) : undefined;
 }
 
-/** Returns the time to show to clients, in nanoseconds: the exact one that a client has set, if the disk still has the time that belongs to it. */
-export function exactly(disk: bigint, time: ExactTime | undefined): bigint {
+/** Returns the client's exact time in nanoseconds, unless the on-disk time has changed since. */
+export function exactTimeOf(disk: bigint, time: ExactTime | undefined): bigint {
   return time !== undefined && time.disk === disk ? time.exact : disk;
 }
 
@@ -90,14 +90,14 @@ function deviceOf(rdev: bigint): Device {
   return { major: Number(major), minor: Number(minor) };
 }
 
-/** Checks a name again, although the NFS server has done so, because names become paths of the server here. */
+/** Repeats the NFS server's check, because names become server paths here. */
 export function checkName(name: Name): void {
   if (name.length > nameMax) throw new TreeError('NAMETOOLONG');
   if (name === '' || name === '.' || name === '..' || name.includes('/') || name.includes('\0')) throw new TreeError('BADNAME');
 }
 
-/** Errors of a tree by system error. EBUSY stands for a mount point or a swap file, ELOOP for a symlink that may not be followed. */
-const codes: Readonly<Record<string, TreeErrorCode>> = {
+/** EBUSY means a mount point or swap file; ELOOP, a symlink that may not be followed. */
+const treeErrorByErrno: Readonly<Record<string, TreeErrorCode>> = {
   EACCES: 'ACCES',
   EBUSY: 'ACCES',
   EDQUOT: 'DQUOT',
@@ -119,15 +119,15 @@ const codes: Readonly<Record<string, TreeErrorCode>> = {
   EXDEV: 'XDEV',
 };
 
-/** Converts an error of node:fs to a `TreeError`. Other exceptions are faults of the program and are returned unchanged. */
+/** Converts a node:fs error to a `TreeError`. Other errors are returned unchanged. */
 export function diskError(error: unknown): unknown {
   const code = systemCode(error);
   if (error instanceof TreeError || code === undefined || !/^E[A-Z0-9]+$/.test(code)) return error;
-  return new TreeError(codes[code] ?? 'IO', sentence(error), error);
+  return new TreeError(treeErrorByErrno[code] ?? 'IO', errorMessage(error), error);
 }
 
 /** Runs `act` and converts errors of node:fs to `TreeError`. */
-export function onDisk<Result>(act: () => Result): Result {
+export function withTreeErrors<Result>(act: () => Result): Result {
   try {
     return act();
   } catch (error) {

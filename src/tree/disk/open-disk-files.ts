@@ -1,32 +1,29 @@
-// Keeps files of a disk tree open for reading and writing.
+// Caches a disk tree's read and write descriptors.
 import { closeSync, constants, fstatSync } from 'node:fs';
 import { TreeError } from '../tree.ts';
-import { Descriptors, hold, reopen, stale } from './descriptors.ts';
+import { DescriptorCache, openPathAt, reopen, staleError } from './descriptors.ts';
 import type { Locator } from './locator.ts';
-import { onDisk } from './object.ts';
+import { withTreeErrors } from './object.ts';
 import type { KnownObject } from './object-table.ts';
 
-/** Most files that are kept open for reading, and as many for writing. */
-const filesMax = 256;
+/** Applies to readers and writers separately. */
+const maxOpenFiles = 256;
 
 export class OpenDiskFiles {
-  readonly readers = new Descriptors(filesMax);
-  readonly writers = new Descriptors(filesMax);
-  private readonly reach: Locator;
-  /**
-   * Keeps files open that were opened for reading. Must be false for an overlay file system: there, such a descriptor shows the old file after a change has
-   * copied it up ("non-standard behavior" in the kernel's overlayfs documentation).
-   */
+  readonly readers = new DescriptorCache(maxOpenFiles);
+  readonly writers = new DescriptorCache(maxOpenFiles);
+  private readonly locator: Locator;
+  /** Must be false on overlayfs, where a read-only descriptor still shows the lower file after a copy-up ("non-standard behavior" in the kernel's overlayfs documentation). */
   private readonly keepReaders: boolean;
 
-  constructor(reach: Locator, keepReaders: boolean) {
-    this.reach = reach;
+  constructor(locator: Locator, keepReaders: boolean) {
+    this.locator = locator;
     this.keepReaders = keepReaders;
   }
 
-  /** Returns a descriptor for reading, which is valid until the call of the tree ends. */
+  /** The descriptor is valid until the tree operation ends. */
   forReading(object: KnownObject): number {
-    const open = this.atHand(object, this.writers) ?? this.atHand(object, this.readers);
+    const open = this.cachedFd(object, this.writers) ?? this.cachedFd(object, this.readers);
     if (open !== undefined) return open;
     const fd = this.open(object, constants.O_RDONLY);
     this.readers.add(object.id, fd);
@@ -34,9 +31,9 @@ export class OpenDiskFiles {
     return fd;
   }
 
-  /** Returns a descriptor for writing, which is valid until the call of the tree ends. */
+  /** The descriptor is valid until the tree operation ends. */
   forWriting(object: KnownObject): number {
-    const open = this.atHand(object, this.writers);
+    const open = this.cachedFd(object, this.writers);
     if (open !== undefined) return open;
     const fd = this.open(object, constants.O_RDWR);
     this.writers.add(object.id, fd);
@@ -44,13 +41,13 @@ export class OpenDiskFiles {
     return fd;
   }
 
-  /** Returns the open descriptor of a file. It always belongs to the right object, so only the object's place in the tree is checked. */
-  private atHand(object: KnownObject, files: Descriptors): number | undefined {
+  /** Returns a cached descriptor, after checking that its file is still in the tree. */
+  private cachedFd(object: KnownObject, files: DescriptorCache): number | undefined {
     const fd = files.get(object.id);
     if (fd === undefined) return undefined;
-    if (Array.isArray(onDisk(() => this.reach.path(fd)))) return fd;
+    if (Array.isArray(withTreeErrors(() => this.locator.path(fd)))) return fd;
     try {
-      this.reach.find(object, fd);
+      this.locator.find(object, fd);
       return fd;
     } catch (error) {
       this.forget(object);
@@ -60,14 +57,14 @@ export class OpenDiskFiles {
 
   private open(object: KnownObject, flags: number): number {
     if (object.kind !== 'file') throw new TreeError(object.kind === 'directory' ? 'ISDIR' : 'INVAL');
-    const { directory, place } = this.reach.find(object);
-    return onDisk(() => {
-      const held = hold(directory, place.name);
+    const { directory, place } = this.locator.find(object);
+    return withTreeErrors(() => {
+      const pathFd = openPathAt(directory, place.name);
       try {
-        if (!this.reach.is(object, fstatSync(held, { bigint: true }))) throw stale(`object ${object.id} was replaced a moment ago`);
-        return reopen(held, flags);
+        if (!this.locator.is(object, fstatSync(pathFd, { bigint: true }))) throw staleError(`object ${object.id} was replaced a moment ago`);
+        return reopen(pathFd, flags);
       } finally {
-        closeSync(held);
+        closeSync(pathFd);
       }
     });
   }

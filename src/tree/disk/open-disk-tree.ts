@@ -1,39 +1,38 @@
-// Opens a directory of the server as a tree, after checking that its file system and this process are fit for it.
-// docs/decisions/disk-tree.md
+// Opens a server directory as a tree, after checking its file system and our privileges (docs/decisions/disk-tree.md).
 
 import { closeSync, constants, fstatSync, openSync, readFileSync, statfsSync } from 'node:fs';
 import process from 'node:process';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, sentence } from '../../base/errors.ts';
+import { FarmError, errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import { atOnce, type Steps } from '../../base/steps.ts';
+import { runToCompletion, type Steps } from '../../base/steps.ts';
 import { DiskSpace } from '../private/quota.ts';
-import { at } from './descriptors.ts';
+import { fdPath } from './descriptors.ts';
 import { type AclSource, DiskAcls } from './disk-acls.ts';
 import { spaceOf } from './disk-reader.ts';
 import { DiskTree } from './disk-tree.ts';
-import { identityOf, type Mounted } from './object.ts';
+import { identityOf, type IsMountPoint } from './object.ts';
 import { ObjectNumbers } from './object-numbers.ts';
 import { type OwnerLimits, OwnerQuotas } from './owner-quotas.ts';
 
 interface DiskTreeOptions {
   /** The directory to serve, which must exist. */
   readonly directory: string;
-  /** Directory for the numbers of objects. It must be outside of the tree and is created if it is missing. */
+  /** Directory for the id journal, outside the tree. Created if missing. */
   readonly state: string;
   readonly clock: Clock;
   readonly log?: Log;
-  /** Returns true for names on which other trees are mounted. This tree lists such a name, but refuses all other calls for it with ACCES. */
-  readonly mounted?: Mounted;
-  /** Accepts a file system that does not store when a file was created, because it never uses an inode number again. Default false. */
+  /** Mount points are listed, but other operations on them fail with ACCES. */
+  readonly mounted?: IsMountPoint;
+  /** Accepts a file system without birth times, which must never reuse inode numbers. Default false. */
   readonly unborn?: boolean;
   /** Returns the number of bytes that clients must leave free on the file system. If absent, clients may fill it. */
   readonly reserve?: () => number;
-  /** The quotas of owners. If absent, nothing is counted. */
+  /** Per-user quotas. If absent, usage is not tracked. */
   readonly quotas?: OwnerLimits;
   /** Where POSIX ACLs come from; with `none`, modes alone decide. Default `local`. */
   readonly acls?: AclSource | 'none';
-  /** Serves without the rights of root: all objects belong to the server's own user, and chown(2) fails with PERM. Default false. */
+  /** Serves without root privileges: the server's user owns everything, and chown(2) fails with PERM. Default false. */
   readonly unprivileged?: boolean;
 }
 
@@ -41,33 +40,30 @@ interface DiskTreeOptions {
 const overlayMagic = 0x794c7630;
 const tmpfsMagic = 0x01021994;
 
-/** The capabilities that serving files of all users needs: CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID and CAP_MKNOD of capability.h. */
-const rootsRights = [0, 1, 3, 4, 27];
+/** CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID and CAP_MKNOD (capability.h). */
+const requiredCapabilities = [0, 1, 3, 4, 27];
 
-/** Returns true if this process has root's rights over files without being root. proc(5) */
-function mayGiveFiles(): boolean {
+/** Checks the effective capability set (proc(5)). */
+function hasFileCapabilities(): boolean {
   const [, effective = '0'] = /^CapEff:\s*([0-9a-f]+)$/m.exec(readFileSync('/proc/self/status', 'latin1')) ?? [];
-  const held = BigInt(`0x${effective}`);
-  return rootsRights.every((bit) => ((held >> BigInt(bit)) & 1n) === 1n);
+  const capabilities = BigInt(`0x${effective}`);
+  return requiredCapabilities.every((bit) => ((capabilities >> BigInt(bit)) & 1n) === 1n);
 }
 
-/** Returns true if this process may serve and make files of all users. */
-export function mayShare(): boolean {
-  return process.geteuid?.() === 0 || mayGiveFiles();
+/** Whether this process can access and create any user's files. */
+export function canServeAllUsers(): boolean {
+  return process.geteuid?.() === 0 || hasFileCapabilities();
 }
 
-/**
- * Opens a directory as a tree. Throws `FarmError` `tree.directory` if it cannot be opened, `tree.root` if this process may not give files to other users,
- * `tree.births` if the file system cannot tell a file from an earlier one with the same inode number, and `journal.damaged`.
- */
+/** Throws `FarmError`: `tree.directory` (cannot open), `tree.root` (insufficient privileges), `tree.births` (no birth times) or `journal.damaged`. */
 export function openDiskTree(options: DiskTreeOptions): DiskTree {
-  return atOnce(openingDiskTree(options));
+  return runToCompletion(openingDiskTree(options));
 }
 
-/** Does the work of `openDiskTree` in steps. */
+/** Incremental version of `openDiskTree`. */
 export function* openingDiskTree(options: DiskTreeOptions): Steps<DiskTree> {
   const { directory, log } = options;
-  if (options.unprivileged !== true && !mayShare()) {
+  if (options.unprivileged !== true && !canServeAllUsers()) {
     throw new FarmError(
       'tree.root',
       `${directory} can be shared by root only: its files get the owners that the nodes say`,
@@ -78,22 +74,22 @@ export function* openingDiskTree(options: DiskTreeOptions): Steps<DiskTree> {
   try {
     root = openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY);
   } catch (error) {
-    throw new FarmError('tree.directory', `${directory} cannot be opened: ${sentence(error)}`, 'create it, or correct its path', error);
+    throw new FarmError('tree.directory', `${directory} cannot be opened: ${errorMessage(error)}`, 'create it, or correct its path', error);
   }
   try {
-    const { type } = statfsSync(at(root));
+    const { type } = statfsSync(fdPath(root));
     const stat = fstatSync(root, { bigint: true });
     if (stat.birthtimeNs === 0n && type !== tmpfsMagic && options.unborn !== true) {
       const hint = 'use ext4 with inodes of 256 bytes, xfs with crc=1, btrfs or tmpfs';
       throw new FarmError(
         'tree.births',
-        `the file system of ${directory} does not keep when a file was created, so old file handles could mean new files`,
+        `the file system of ${directory} does not record file creation times, so old file handles could refer to new files`,
         hint,
       );
     }
     const numbers = yield* ObjectNumbers.opening(options.state, identityOf(stat), {
       replaced: () => log?.('warn', 'tree.replaced', { directory }),
-      failed: (error) => log?.('error', 'tree.journal', { directory, error: sentence(error) }),
+      failed: (error) => log?.('error', 'tree.journal', { directory, error: errorMessage(error) }),
     });
     const freeSpace = options.reserve && new DiskSpace(() => spaceOf(root), options.clock, options.reserve);
     const quotas = options.quotas && new OwnerQuotas({ directory, limits: options.quotas, clock: options.clock, log });

@@ -2,17 +2,17 @@
 // Each change by a client is counted as it is made. A count of all files now and then finds what programs of the server have changed.
 import { type BigIntStats, fstatSync } from 'node:fs';
 import type { Clock } from '../../base/clock.ts';
-import { sentence } from '../../base/errors.ts';
+import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { TreeError } from '../tree.ts';
-import { bytesOf, countUsage } from './owner-usage.ts';
+import { chargedBytes, countUsage } from './owner-usage.ts';
 
-/** Returns the bytes that each owner may have, by uid. Other owners have no limit. */
+/** Returns byte limits by uid. Unlisted users are unlimited. */
 export type OwnerLimits = () => ReadonlyMap<number, number>;
 
-/** Age at which all files are counted again, in milliseconds: when somebody writes, when somebody is refused, and after a count that failed. */
-const countAge = { writing: 3_600_000, refused: 10_000, failed: 60_000 };
-/** Factor by which the pause after a count is at least longer than that count, so that a large tree is not read all the time. */
+/** Scan age that triggers a rescan: on a write, on a refused write, and after a failed scan. */
+const rescanAgeMs = { writing: 3_600_000, refused: 10_000, failed: 60_000 };
+/** Wait at least this multiple of the last scan's duration, so a large tree is not scanned constantly. */
 const pauseFactor = 10;
 
 type Counted = Pick<BigIntStats, 'uid' | 'blocks' | 'isDirectory'>;
@@ -27,37 +27,37 @@ export interface OwnerQuotasOptions {
 export class OwnerQuotas {
   private readonly options: OwnerQuotasOptions;
   private used = new Map<number, number>();
-  /** Changes since the running count began; undefined if none runs. */
-  private meanwhile: Map<number, number> | undefined;
+  /** Undefined when no scan is running. */
+  private changesDuringScan: Map<number, number> | undefined;
   private last = { endedAt: Number.NEGATIVE_INFINITY, took: 0, hasFailed: false };
-  /** Owners who were refused and have not been below half of their quota since. The log has named them. */
-  private readonly told = new Set<number>();
+  /** Users already logged as over quota. Cleared when they drop below half of it. */
+  private readonly warnedUids = new Set<number>();
   private readonly closing = new AbortController();
-  /** Settles when the last count has ended. */
+  /** Resolves when the latest scan ends. */
   counted: Promise<void> = Promise.resolve();
 
   constructor(options: OwnerQuotasOptions) {
     this.options = options;
-    if (this.isOn()) this.countIfOlder(countAge.writing);
+    if (this.isEnabled()) this.rescanIfOlder(rescanAgeMs.writing);
   }
 
-  /** Throws DQUOT if this owner may not have `bytes` more. */
+  /** Throws DQUOT if `bytes` more would exceed the quota. */
   check(uid: number, bytes: number): void {
     const { limits, log, directory } = this.options;
     const quota = limits().get(uid);
     if (quota === undefined || bytes === 0) return;
     const used = this.used.get(uid) ?? 0;
     const isOver = used + bytes > quota;
-    this.countIfOlder(isOver ? countAge.refused : countAge.writing);
+    this.rescanIfOlder(isOver ? rescanAgeMs.refused : rescanAgeMs.writing);
     if (!isOver) return;
-    if (!this.told.has(uid)) log?.('warn', 'quota.reached', { directory, uid, used, quota });
-    this.told.add(uid);
+    if (!this.warnedUids.has(uid)) log?.('warn', 'quota.reached', { directory, uid, used, quota });
+    this.warnedUids.add(uid);
     throw new TreeError('DQUOT', `${quota} bytes are all that user ${uid} may have`);
   }
 
-  /** Runs `act`, which changes the object behind `fd`. Throws DQUOT instead if the owner may not have the bytes that `growth` expects. */
+  /** Runs `act` and accounts for its change to `fd`. Throws DQUOT first if the expected `growth` exceeds the quota. */
   changing<Result>(fd: number, growth: (before: BigIntStats) => number, act: () => Result): Result {
-    if (!this.isOn()) return act();
+    if (!this.isEnabled()) return act();
     const before = fstatSync(fd, { bigint: true });
     this.check(Number(before.uid), growth(before));
     try {
@@ -68,11 +68,11 @@ export class OwnerQuotas {
     }
   }
 
-  /** Counts an object that was made, or takes one off that is gone. */
+  /** Accounts for a created (1) or removed (-1) object. */
   add(stat: Counted, sign: 1 | -1): void {
-    if (!this.isOn()) return;
-    const [uid, bytes] = [Number(stat.uid), sign * bytesOf(stat.blocks, stat.isDirectory())];
-    for (const sums of [this.used, this.meanwhile]) sums?.set(uid, (sums.get(uid) ?? 0) + bytes);
+    if (!this.isEnabled()) return;
+    const [uid, bytes] = [Number(stat.uid), sign * chargedBytes(stat.blocks, stat.isDirectory())];
+    for (const sums of [this.used, this.changesDuringScan]) sums?.set(uid, (sums.get(uid) ?? 0) + bytes);
   }
 
   close(): Promise<void> {
@@ -80,36 +80,36 @@ export class OwnerQuotas {
     return this.counted;
   }
 
-  /** Returns false if nobody has a quota. Nothing is counted then, so the sums are of no use later. */
-  private isOn(): boolean {
+  /** Without quotas nothing is tracked, so this also discards the totals. */
+  private isEnabled(): boolean {
     if (this.options.limits().size > 0) return true;
     this.last.endedAt = Number.NEGATIVE_INFINITY;
     this.used.clear();
     return false;
   }
 
-  private countIfOlder(age: number): void {
-    const pause = Math.max(this.last.hasFailed ? Math.min(age, countAge.failed) : age, pauseFactor * this.last.took);
-    if (this.meanwhile === undefined && Math.abs(this.options.clock.now() - this.last.endedAt) >= pause) this.counted = this.count();
+  private rescanIfOlder(age: number): void {
+    const pause = Math.max(this.last.hasFailed ? Math.min(age, rescanAgeMs.failed) : age, pauseFactor * this.last.took);
+    if (this.changesDuringScan === undefined && Math.abs(this.options.clock.now() - this.last.endedAt) >= pause) this.counted = this.rescan();
   }
 
-  private async count(): Promise<void> {
+  private async rescan(): Promise<void> {
     const { directory, limits, clock, log } = this.options;
-    const began = clock.now();
-    const meanwhile = new Map<number, number>();
-    this.meanwhile = meanwhile;
+    const startedAt = clock.now();
+    const changesDuringScan = new Map<number, number>();
+    this.changesDuringScan = changesDuringScan;
     let hasFailed = true;
     try {
       const used = await countUsage(directory, this.closing.signal);
-      // find may have seen a change or not, so the sums are made too large rather than too small: a refusal leads to the next count.
-      for (const [uid, bytes] of meanwhile) used.set(uid, (used.get(uid) ?? 0) + Math.max(0, bytes));
+      // find may have missed concurrent changes. Err on the high side, since a refusal triggers another scan.
+      for (const [uid, bytes] of changesDuringScan) used.set(uid, (used.get(uid) ?? 0) + Math.max(0, bytes));
       this.used = used;
       hasFailed = false;
-      for (const uid of this.told) if ((used.get(uid) ?? 0) < (limits().get(uid) ?? 0) / 2) this.told.delete(uid);
+      for (const uid of this.warnedUids) if ((used.get(uid) ?? 0) < (limits().get(uid) ?? 0) / 2) this.warnedUids.delete(uid);
     } catch (error) {
-      if (!this.closing.signal.aborted) log?.('error', 'quota.uncounted', { directory, error: sentence(error) });
+      if (!this.closing.signal.aborted) log?.('error', 'quota.uncounted', { directory, error: errorMessage(error) });
     }
-    this.meanwhile = undefined;
-    this.last = { endedAt: clock.now(), took: clock.now() - began, hasFailed };
+    this.changesDuringScan = undefined;
+    this.last = { endedAt: clock.now(), took: clock.now() - startedAt, hasFailed };
   }
 }

@@ -1,15 +1,15 @@
-// Gives the objects of a restored directory the numbers that they had before, so that the file handles of clients stay valid.
+// Reassigns the original object ids to a restored directory, so that file handles stay valid.
 import { join } from 'node:path';
 import { openCheckedJournal, readCheckedJournal } from '../checked-journal.ts';
 import type { ObjectId } from '../tree.ts';
 import { type Entry, readEntry } from './journal-entry.ts';
 import type { Identity } from './object.ts';
 
-/** Numbers that are skipped, because clients may have handles of objects that were created after the backup and are lost: more than a farm creates in that time. */
-const lostMax = 1 << 24;
+/** Ids to skip, since clients may hold handles of objects created after the backup. More than a farm creates in that time. */
+const restoreIdGap = 1 << 24;
 const lastId: ObjectId = 0xffff_ffff;
 
-/** Rewrites the numbers in `state` (`DiskTreeOptions.state`). `identities` has the present identity of each object by the one that it had. Other objects are gone. */
+/** Rewrites the id journal in `state` (`DiskTreeOptions.state`). `identities` maps old to new; unlisted objects are dropped. */
 export async function renumber(state: string, identities: ReadonlyMap<Identity, Identity>): Promise<void> {
   const path = join(state, 'ids');
   const journal = openCheckedJournal(path, readEntry, () => {});
@@ -37,5 +37,5 @@ function* renumbered(entries: Iterable<Entry>, identities: ReadonlyMap<Identity,
       if ('series' in entry) yield entry;
     } else yield entry;
   }
-  yield { closed: false, next: Math.min(next + lostMax, lastId + 1) };
+  yield { closed: false, next: Math.min(next + restoreIdGap, lastId + 1) };
 }

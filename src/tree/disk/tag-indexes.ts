@@ -1,13 +1,13 @@
-// Remembers the tagged names of directories on disk, so that a LOOKUP need not read the directory.
+// Caches each directory's tagged names, so that LOOKUP need not read the directory.
 import { type BigIntStats, readdirSync } from 'node:fs';
 import { TagIndex } from '../tags/tag-index.ts';
 import type { Name, ObjectId } from '../tree.ts';
-import { at } from './descriptors.ts';
+import { fdPath } from './descriptors.ts';
 
 interface Indexed {
   /** Index of the names that end in `$$`. Other names are looked up on the disk. */
   readonly index: TagIndex<true>;
-  /** The directory's times when the index was last known to be right, in nanoseconds since the epoch. */
+  /** Directory times when the index was last valid. */
   mtimeNs: bigint;
   ctimeNs: bigint;
   /** Time at which the directory was read, in milliseconds since the epoch. */
@@ -18,22 +18,18 @@ interface Indexed {
   readonly names: number;
 }
 
-/**
- * Age of a directory's last change from which the directory's time can be trusted, in milliseconds. A change in the same tick of the kernel's clock, up to
- * 10 ms, does not change the time again.
- */
-const settledAfter = 20;
+/** More recent directory timestamps are not trusted, since a second change in the same kernel tick (up to 10 ms) leaves them unchanged. */
+const timestampSlackMs = 20;
 
-/** Number of names up to which a directory is always read again if it may have changed, which takes a tenth of a millisecond. */
-const fewNames = 200;
+/** Directories up to this size are rescanned whenever they may have changed (0.1 ms). */
+const smallDirectoryEntries = 200;
 
-/** Pause after reading a larger directory that changes all the time, as a multiple of the time that reading took: so reading takes a fifth of the time. */
+/** Larger directories wait this multiple of their scan time, limiting rescans to a fifth of the run time. */
 const pauseFactor = 4;
 
-/** Most directories that are remembered. */
-const directoriesMax = 50_000;
-/** Most tagged names of all these directories; together they take some 100 MB. */
-const taggedMax = 500_000;
+const maxDirectories = 50_000;
+/** For all directories together; about 100 MB. */
+const maxTaggedNames = 500_000;
 
 export class TagIndexes {
   private readonly known = new Map<ObjectId, Indexed>();
@@ -44,48 +40,45 @@ export class TagIndexes {
     this.now = now;
   }
 
-  /** Returns the present tagged names of a directory. `stat` must be made before this call. */
+  /** Returns a directory's index. `stat` must be taken before this call. */
   of(id: ObjectId, directory: number, stat: BigIntStats): TagIndex<true> {
     const known = this.known.get(id);
-    if (known !== undefined && this.isGood(known, stat)) return known.index;
+    if (known !== undefined && this.isFresh(known, stat)) return known.index;
     return this.scan(id, directory, stat);
   }
 
-  private isGood(known: Indexed, stat: BigIntStats): boolean {
-    const isSettled = known.readAt - Number(known.ctimeNs / 1_000_000n) > settledAfter;
+  private isFresh(known: Indexed, stat: BigIntStats): boolean {
+    const isSettled = known.readAt - Number(known.ctimeNs / 1_000_000n) > timestampSlackMs;
     if (isSettled && isSame(known, stat)) return true;
     const age = this.now() - known.readAt;
-    return known.names > fewNames && age >= 0 && age < pauseFactor * known.readingTime;
+    return known.names > smallDirectoryEntries && age >= 0 && age < pauseFactor * known.readingTime;
   }
 
-  /** Reads a directory again, also if `of` would trust the index. */
+  /** Rescans unconditionally. */
   scan(id: ObjectId, directory: number, stat: BigIntStats): TagIndex<true> {
     const readAt = this.now();
-    const begin = performance.now();
-    const names = readdirSync(at(directory), { encoding: 'latin1' });
+    const startedAt = performance.now();
+    const names = readdirSync(fdPath(directory), { encoding: 'latin1' });
     const index = new TagIndex<true>();
     for (const name of names) if (name.endsWith('$$')) index.add(name, true);
     this.forget(id);
     this.tagged += index.raw.size;
-    const readingTime = performance.now() - begin;
+    const readingTime = performance.now() - startedAt;
     this.known.set(id, { index, mtimeNs: stat.mtimeNs, ctimeNs: stat.ctimeNs, readAt, readingTime, names: names.length });
     for (const oldest of this.known.keys()) {
-      if (oldest === id || (this.known.size <= directoriesMax && this.tagged <= taggedMax)) break;
+      if (oldest === id || (this.known.size <= maxDirectories && this.tagged <= maxTaggedNames)) break;
       this.forget(oldest);
     }
     return index;
   }
 
-  /** Returns true if the index is right now, so that the caller's next change can be noted with `changed`. */
+  /** Whether the index is up to date, so that `changed` may update it in place. */
   isCurrent(id: ObjectId, stat: () => BigIntStats): boolean {
     const known = this.known.get(id);
     return known !== undefined && isSame(known, stat());
   }
 
-  /**
-   * Notes a change that this program has made; `stat` has the directory's times after it. A change that another program made at the same moment is found
-   * later, because the directory is read again once its time can be trusted.
-   */
+  /** Applies our own change; `stat` is from after it. Concurrent external changes are caught by a rescan once the timestamp can be trusted. */
   changed(id: ObjectId, stat: BigIntStats, change: { readonly added?: Name; readonly removed?: Name }): void {
     const known = this.known.get(id);
     if (known === undefined) return;

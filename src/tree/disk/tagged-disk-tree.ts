@@ -35,7 +35,7 @@ class TaggedDiskTree implements Tree {
     return this.disk.root;
   }
 
-  /** Always present, because a tag for a user may have been put on the disk a moment ago. */
+  /** Always defined, since a per-user tag can appear on disk at any time. */
   forUser(user: TreeUser): Tree {
     return this.users.get(user);
   }
@@ -62,7 +62,7 @@ class TaggedDiskTree implements Tree {
     return stored;
   }
 
-  /** Returns the stored name, or undefined if there is none. In a directory without tags this does not ask the disk, so the name may be missing there. */
+  /** In an untagged directory this skips the disk, so the returned name may not exist. */
   private stored(directory: ObjectId, name: Name): Name | undefined {
     const tags = this.disk.tags(directory);
     if (!tags.isTagged && !name.endsWith('$$')) return name;
@@ -70,12 +70,12 @@ class TaggedDiskTree implements Tree {
     return this.withPlain(tags, directory, plain === undefined ? [name] : [name, plain], () => tags.stored(name, this.client));
   }
 
-  /** Runs `act` while the index also has those of `names` that exist. Otherwise, the index has only tagged names. */
+  /** Runs `act` with the existing `names` temporarily added to the index, which normally holds only tagged names. */
   private withPlain<Result>(tags: TagIndex<true>, directory: ObjectId, names: readonly Name[], act: () => Result): Result {
-    const there = names.filter((name) => !name.endsWith('$$') && this.disk.has(directory, name));
-    for (const name of there) tags.add(name, true);
+    const present = names.filter((name) => !name.endsWith('$$') && this.disk.has(directory, name));
+    for (const name of present) tags.add(name, true);
     const result = act();
-    for (const name of there) tags.remove(name);
+    for (const name of present) tags.remove(name);
     return result;
   }
 
@@ -83,17 +83,17 @@ class TaggedDiskTree implements Tree {
     return this.disk.parent(directory);
   }
 
-  /** Yields the names that the client sees. Each is at the position of the client's version and has its cookie. */
+  /** Each name is listed with the cookie of the client's version. */
   *entries(directory: ObjectId, cookie: number): Iterable<DirectoryEntry> {
     const tags = this.disk.tags(directory);
     for (const entry of this.disk.entries(directory, cookie)) {
-      const name = this.shown(tags, directory, entry.name);
+      const name = this.visibleName(tags, directory, entry.name);
       if (name !== undefined) yield name === entry.name ? entry : { ...entry, name };
     }
   }
 
-  /** Returns the name under which the client sees a stored entry; undefined if the client does not see it. */
-  private shown(tags: TagIndex<true>, directory: ObjectId, stored: Name): Name | undefined {
+  /** Returns undefined if the entry is hidden from this client. */
+  private visibleName(tags: TagIndex<true>, directory: ObjectId, stored: Name): Name | undefined {
     if (stored.endsWith('$$')) {
       if (isHiddenName(stored) && !tags.raw.has(stored)) return undefined; // the entry was added after the index was made
       const plain = plainOf(stored);
@@ -124,17 +124,17 @@ class TaggedDiskTree implements Tree {
 
   /** Returns the stored name for a new object. Throws EXIST if the client already sees an object under this name. */
   private unusedName(directory: ObjectId, name: Name): Name {
-    const made = this.nameToCreate(directory, name);
+    const storedName = this.nameToCreate(directory, name);
     const stored = this.stored(directory, name);
-    if (stored !== undefined && stored !== made && this.disk.has(directory, stored)) throw new TreeError('EXIST');
-    return made;
+    if (stored !== undefined && stored !== storedName && this.disk.has(directory, stored)) throw new TreeError('EXIST');
+    return storedName;
   }
 
   /** Returns the stored name under which the client creates or replaces `name`. Throws BADNAME for a name that has a tag. */
   private nameToCreate(directory: ObjectId, name: Name): Name {
-    const made = this.disk.tags(directory).nameToCreate(name, this.client);
-    if (made === undefined) throw new TreeError('BADNAME', `${name} is for the server's administrator to make`);
-    return made;
+    const storedName = this.disk.tags(directory).nameToCreate(name, this.client);
+    if (storedName === undefined) throw new TreeError('BADNAME', `${name} is a tagged name, which can only be created on the server`);
+    return storedName;
   }
 
   change(id: ObjectId, change: AttributeChange): void {

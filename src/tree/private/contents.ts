@@ -1,13 +1,13 @@
-// Stores the bytes of files that a node has written. Each content is a file in one directory, named by its number.
+// Stores the data of files written by a node, as numbered content files in one directory.
 
 import { closeSync, existsSync, fstatSync, fsync, fsyncSync, ftruncateSync, opendirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { systemCode } from '../../base/errors.ts';
-import { directoryToDisk } from '../../base/journal.ts';
-import { giveToOwner, makeOwnedDirectory } from '../../base/owner.ts';
-import { atOnce, forEach, type Steps } from '../../base/steps.ts';
+import { syncDirectoryAsync } from '../../base/journal/journal.ts';
+import { chownToDirectoryOwner, makeOwnedDirectory } from '../../base/owner.ts';
+import { runToCompletion, forEach, type Steps } from '../../base/steps.ts';
 import type { Content } from '../base.ts';
 import { NumberMap } from '../large-maps.ts';
 import { ioError, OpenFiles, readFully, writeFully } from '../open-files.ts';
@@ -15,10 +15,9 @@ import { fromNanoseconds } from '../timestamp.ts';
 import type { Timestamp } from '../tree.ts';
 import { copyContent, sectorBytes } from './sparse-copy.ts';
 
-const toDisk = promisify(fsync);
+const fsyncAsync = promisify(fsync);
 
-/** Size, bytes on disk and time of a content, from its inode. */
-export interface Found {
+export interface ContentStat {
   readonly size: number;
   readonly allocated: number;
   readonly mtime: Timestamp;
@@ -29,18 +28,18 @@ export class Contents {
   private readonly files: OpenFiles;
   /** Contents that may not be on disk yet: written since the last sync, or by an earlier process. */
   private readonly unsynced = new NumberMap<true>();
-  /** Contents that must be on disk before the journal is: they were copied or truncated, and the journal already says so. A subset of `unsynced`. */
+  /** The subset of `unsynced` that must reach disk before the journal, which already records their copy or truncation. */
   private readonly promised = new Set<number>();
   /** Promised contents whose sync is running. */
   private readonly syncingPromised = new Set<number>();
-  /** Files were added or renamed, perhaps by an earlier process, and the directory is not on disk yet. */
+  /** The directory needs an fsync, possibly for an earlier process's changes. */
   private namesUnsynced = true;
-  /** The last sync of the directory that was begun. */
+  /** The latest directory sync. */
   private syncingNames: Promise<void> = Promise.resolve();
   private isClosed = false;
   private readonly syncing = new Map<number, { readonly running: Promise<void>; queued: Promise<void> | undefined }>();
 
-  /** `reader` creates nothing and may call only `found`. `files` may be shared with other private trees. */
+  /** A `reader` creates nothing and may call only `stat`. `files` may be shared between trees. */
   constructor(directory: string, as: 'owner' | 'reader' = 'owner', files = new OpenFiles()) {
     this.directory = directory;
     this.files = files;
@@ -61,14 +60,14 @@ export class Contents {
     this.namesUnsynced = true;
     try {
       const fd = this.files.get(path, path, 'w+');
-      giveToOwner(path, this.directory);
+      chownToDirectoryOwner(path, this.directory);
       return fd;
     } catch (error) {
       throw ioError(error);
     }
   }
 
-  /** Reads from a content. One that was never written has no file yet and is empty. */
+  /** Content that was never written has no file and reads as empty. */
   read(content: number, target: Buffer, offset: number): number {
     const path = this.path(content);
     try {
@@ -79,14 +78,14 @@ export class Contents {
     }
   }
 
-  /** Writes all of `bytes`. If it throws, the content has at most its former `size`. */
+  /** On failure, the content is no longer than its previous `size`. */
   write(content: number, bytes: Buffer, offset: number, size: number): void {
     const fd = this.open(content);
     this.unsynced.set(content, true);
     try {
       writeFully(fd, bytes, offset);
     } catch (error) {
-      // Bytes that were written before the disk was full must not appear when the file grows again.
+      // A partial write must not reappear when the file grows again.
       if (offset + bytes.length > size) ftruncateSync(fd, size);
       throw ioError(error);
     }
@@ -103,63 +102,60 @@ export class Contents {
     }
   }
 
-  /** Returns the bytes of a content on disk, without holes. */
+  /** Returns the allocated bytes, excluding holes. */
   allocated(content: number): number {
     return fstatSync(this.open(content)).blocks * sectorBytes;
   }
 
-  /**
-   * Creates a content from the first `size` bytes of `source`. It has its name only when all bytes are on disk, so after a power failure it exists completely
-   * or not at all. Holes stay holes. Waits for the disk; `copy` does not.
-   */
+  /** Copies the first `size` bytes of `source`, preserving holes. Atomic across power failures (sync, then rename). Blocks; see `copy`. */
   adopt(content: number, source: Content, size: number): void {
-    const beside = this.beside(content);
+    const tempPath = this.tempPath(content);
     try {
-      syncAndClose(atOnce(copyContent(beside, source, size)));
-      this.begin(content, beside);
+      syncAndClose(runToCompletion(copyContent(tempPath, source, size)));
+      this.publishCopy(content, tempPath);
     } catch (error) {
-      rmSync(beside, { force: true });
+      rmSync(tempPath, { force: true });
       throw ioError(error);
     }
   }
 
-  /** Does the work of `adopt` while other work of this process goes on. Returns false if the contents were closed meanwhile. */
+  /** Asynchronous version of `adopt`. Returns false if the store was closed meanwhile. */
   async copy(content: number, source: Content, size: number): Promise<boolean> {
-    const beside = this.beside(content);
+    const tempPath = this.tempPath(content);
     try {
-      const steps = copyContent(beside, source, size);
+      const steps = copyContent(tempPath, source, size);
       let step = steps.next();
       for (; step.done !== true; step = steps.next()) await nextTurn();
       const fd = step.value;
-      await toDisk(fd).finally(() => closeSync(fd));
-      if (!this.isClosed) this.begin(content, beside);
+      await fsyncAsync(fd).finally(() => closeSync(fd));
+      if (!this.isClosed) this.publishCopy(content, tempPath);
     } catch (error) {
       if (this.isClosed) return false;
-      rmSync(beside, { force: true });
+      rmSync(tempPath, { force: true });
       throw ioError(error);
     }
     return !this.isClosed;
   }
 
-  /** Returns a content as a source of copies. One that was never written has no file yet and is empty. */
+  /** Returns a copy source, which is empty if the content was never written. */
   source(content: number): Content {
     const path = this.path(content);
     return existsSync(path) ? { kind: 'file', path: Buffer.from(path) } : { kind: 'bytes', bytes: Buffer.alloc(0) };
   }
 
-  private beside(content: number): string {
+  private tempPath(content: number): string {
     return `${this.path(content)}.new`;
   }
 
-  private begin(content: number, beside: string): void {
-    giveToOwner(beside, this.directory);
-    renameSync(beside, this.path(content));
+  private publishCopy(content: number, tempPath: string): void {
+    chownToDirectoryOwner(tempPath, this.directory);
+    renameSync(tempPath, this.path(content));
     this.unsynced.set(content, true);
     this.promised.add(content);
     this.namesUnsynced = true;
   }
 
-  /** Closes a content that is not used any more and need not be synced. Its file stays until `remove`. */
+  /** Closes an unused content file without syncing or removing it. */
   forget(content: number): void {
     this.files.forget(this.path(content));
     this.unsynced.delete(content);
@@ -171,7 +167,7 @@ export class Contents {
     rmSync(this.path(content), { force: true });
   }
 
-  /** Removes contents until they are closed. The next opening finds the rest. */
+  /** Stops when the store closes. The next open finds the leftovers. */
   *removing(contents: readonly number[]): Steps {
     for (const content of contents) {
       if (this.isClosed) return;
@@ -180,14 +176,11 @@ export class Contents {
     }
   }
 
-  /**
-   * Settles when all bytes written to a content so far are on disk, and the name of its file. Rejects with IO also if the sync of another call failed: the
-   * kernel reports a failure only once, and the bytes are lost (fsync(2)).
-   */
+  /** Resolves once the data and directory entry are on disk. Also rejects with IO if a concurrent sync failed, since fsync(2) reports lost data only once. */
   sync(content: number): Promise<void> {
     const known = this.syncing.get(content);
     if (known !== undefined) {
-      // The running sync may have begun before the last write, so another one follows. If the first fails, the bytes of this call may be lost too.
+      // The running sync may predate the last write, so queue another. Its failure also fails this call.
       known.queued ??= known.running.then(() => this.sync(content));
       return known.queued;
     }
@@ -203,7 +196,7 @@ export class Contents {
     if (isPromised) this.syncingPromised.add(content);
     this.unsynced.delete(content);
     try {
-      await this.files.using(fd, toDisk);
+      await this.files.using(fd, fsyncAsync);
       this.files.check(this.path(content));
       await this.syncNames();
     } catch (error) {
@@ -215,11 +208,11 @@ export class Contents {
     }
   }
 
-  /** Settles when the names of all files are on disk. Calls that come while the directory is synced get the result of that sync, too. */
+  /** Syncs the directory. Concurrent calls share the result. */
   private syncNames(): Promise<void> {
     if (this.namesUnsynced) {
       this.namesUnsynced = false;
-      this.syncingNames = directoryToDisk(this.directory).catch((error: unknown) => {
+      this.syncingNames = syncDirectoryAsync(this.directory).catch((error: unknown) => {
         this.namesUnsynced = true;
         throw error;
       });
@@ -227,18 +220,18 @@ export class Contents {
     return this.syncingNames;
   }
 
-  /** Settles when all contents that must be on disk before the journal are there. */
+  /** Resolves once all `promised` contents are on disk. */
   async syncPromised(): Promise<void> {
     if (this.promised.size + this.syncingPromised.size === 0) return;
     await Promise.all([...new Set([...this.promised, ...this.syncingPromised])].map((content) => this.sync(content)));
   }
 
-  /** Makes the next `sync` ask the disk, because an earlier process may have written the content. */
-  doubt(content: number): void {
+  /** Forces the next `sync`, for content that an earlier process may have written. */
+  markUnsynced(content: number): void {
     this.unsynced.set(content, true);
   }
 
-  /** Removes half copies when the store is opened, and gives the number of each content to `found`. */
+  /** Called on open: removes partial copies and reports each content number. */
   tidy(found: (content: number) => void): Steps {
     return forEach(filesIn(this.directory), (file) => {
       if (/^[0-9a-f]{1,13}$/.test(file)) found(Number.parseInt(file, 16));
@@ -246,8 +239,8 @@ export class Contents {
     });
   }
 
-  /** Reads size, bytes on disk and time of a content; undefined if it has no file. */
-  found(content: number): Found | undefined {
+  /** Returns undefined if the content has no file. */
+  stat(content: number): ContentStat | undefined {
     try {
       const stat = statSync(this.path(content), { bigint: true, throwIfNoEntry: false });
       return stat && { size: Number(stat.size), mtime: fromNanoseconds(stat.mtimeNs), allocated: Number(stat.blocks) * sectorBytes };
@@ -256,7 +249,7 @@ export class Contents {
     }
   }
 
-  /** Closes all files. Another program may use the directory from now on. */
+  /** Closes all files, releasing the directory to other processes. */
   close(): void {
     this.isClosed = true;
     this.files.close(`${this.directory}/`);
@@ -271,7 +264,7 @@ function syncAndClose(fd: number): void {
   }
 }
 
-/** Yields the names in a directory of contents one by one, because there can be millions. */
+/** Streams a directory's names, since there can be millions. */
 export function* filesIn(path: string): Iterable<string> {
   const directory = opendirSync(path, { bufferSize: 256 });
   try {

@@ -8,11 +8,11 @@ import type { PrivateState } from './private-state.ts';
 import type { PrivateObject } from './rows.ts';
 
 export interface Difference {
-  /** Path from the root, `/etc/hosts`, one character a byte. */
+  /** Absolute path as a byte string, such as `/etc/hosts`. */
   readonly path: string;
   readonly change: 'added' | 'changed' | 'deleted' | 'renamed' | 'linked' | 'replaced';
   readonly kind: Kind;
-  /** Path in the base, for an object that was renamed or got a further name. */
+  /** Path in the base, for a renamed or hard-linked object. */
   readonly from?: string;
   /** Size of the node's file, in bytes. */
   readonly size?: number;
@@ -22,9 +22,9 @@ export interface Difference {
   readonly what?: readonly ('mode' | 'owner' | 'content' | 'target')[];
 }
 
-/** Returns the differences in the order of their paths. The contents of a deleted directory are not listed, and times are not compared. */
+/** Sorted by path. Omits the contents of deleted directories and ignores timestamps. */
 export function differences(state: PrivateState, base: Base, client: TagClient): readonly Difference[] {
-  const tree = new Names(state, base, client);
+  const tree = new PathResolver(state, base, client);
   const found = new Map<string, Difference>();
   for (const difference of nameDifferences(state, base, tree)) found.set(difference.path, difference);
   for (const object of state.objects.others.values()) {
@@ -36,26 +36,26 @@ export function differences(state: PrivateState, base: Base, client: TagClient):
   return [...found.values()].sort((one, other) => (one.path < other.path ? -1 : one.path > other.path ? 1 : 0));
 }
 
-function* nameDifferences(state: PrivateState, base: Base, tree: Names): Iterable<Difference> {
+function* nameDifferences(state: PrivateState, base: Base, tree: PathResolver): Iterable<Difference> {
   for (const [directory, entries] of state.names) {
     if (!tree.isReachable(directory)) continue;
     const above = tree.path(directory);
     for (const [name, entry] of entries) {
       const path = `${above}/${name}`;
       const hidden = tree.below(directory, name);
-      if (entry !== 'whiteout') yield named(state, base, tree, path, entry.id, hidden);
+      if (entry !== 'whiteout') yield entryDifference(state, base, tree, path, entry.id, hidden);
       else if (hidden !== undefined && !tree.isNamed(hidden)) yield { path, change: 'deleted', kind: tree.kind(hidden), ...sizeBelow(base, hidden) };
     }
   }
 }
 
-function named(state: PrivateState, base: Base, tree: Names, path: string, id: ObjectId, hidden: ObjectId | undefined): Difference {
+function entryDifference(state: PrivateState, base: Base, tree: PathResolver, path: string, id: ObjectId, hidden: ObjectId | undefined): Difference {
   const object = state.objects.get(id);
   const kind = tree.kind(id);
   const size = object?.kind === 'file' ? { size: object.size } : {};
   if (id < firstPrivateId) {
     const from = `/${tree.originalPath(id)}`;
-    return { path, change: tree.isVisibleBelow(id) ? 'linked' : 'renamed', kind, from, ...size };
+    return { path, change: tree.isVisibleInBase(id) ? 'linked' : 'renamed', kind, from, ...size };
   }
   return hidden === undefined ? { path, change: 'added', kind, ...size } : { path, change: 'replaced', kind, ...size, ...sizeBelow(base, hidden) };
 }
@@ -80,20 +80,20 @@ function sizeBelow(base: Base, id: ObjectId): Pick<Difference, 'sizeBelow'> {
 }
 
 /** Finds the paths of objects as the node sees them. */
-class Names {
+class PathResolver {
   private readonly state: PrivateState;
   private readonly base: Base;
   private readonly client: TagClient;
-  /** First name that the private tree gives to a directory, or to an object of the base. */
-  private readonly places = new Map<ObjectId, readonly [directory: ObjectId, name: Name]>();
+  /** First private entry of each directory or base object. */
+  private readonly locations = new Map<ObjectId, readonly [directory: ObjectId, name: Name]>();
 
   constructor(state: PrivateState, base: Base, client: TagClient) {
     this.state = state;
     this.base = base;
     this.client = client;
-    const isWanted = (id: ObjectId) => (id < firstPrivateId || state.objects.others.has(id)) && !this.places.has(id);
+    const isWanted = (id: ObjectId) => (id < firstPrivateId || state.objects.others.has(id)) && !this.locations.has(id);
     for (const [directory, entries] of state.names) {
-      for (const [name, entry] of entries) if (entry !== 'whiteout' && isWanted(entry.id)) this.places.set(entry.id, [directory, name]);
+      for (const [name, entry] of entries) if (entry !== 'whiteout' && isWanted(entry.id)) this.locations.set(entry.id, [directory, name]);
     }
   }
 
@@ -102,7 +102,7 @@ class Names {
   }
 
   isNamed(id: ObjectId): boolean {
-    return this.places.has(id);
+    return this.locations.has(id);
   }
 
   below(directory: ObjectId, name: Name): ObjectId | undefined {
@@ -115,13 +115,13 @@ class Names {
   }
 
   /** Returns true if the object is still visible under its name in the base. */
-  isVisibleBelow(id: ObjectId): boolean {
+  isVisibleInBase(id: ObjectId): boolean {
     const original = this.original(id);
     return original !== undefined && !this.state.dropped.has(original[0]) && !this.state.names.get(original[0])?.has(original[1]);
   }
 
   private place(id: ObjectId): readonly [directory: ObjectId, name: Name] | undefined {
-    return this.isVisibleBelow(id) ? this.original(id) : this.places.get(id);
+    return this.isVisibleInBase(id) ? this.original(id) : this.locations.get(id);
   }
 
   isReachable(id: ObjectId): boolean {

@@ -1,5 +1,4 @@
-// Looks up and reads objects in a node's root: first in its private tree, then in the base.
-// The calls that change objects are in layered-tree.ts.
+// Read operations on a node's root, which check the private tree first and then the base. Write operations are in layered-tree.ts.
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../base/clock.ts';
 import { type Base, type BaseObject, type Content, firstPrivateId } from '../base.ts';
@@ -20,13 +19,13 @@ export interface LayeredOptions {
   readonly clock: Clock;
   /** The file system that holds the private tree. */
   readonly disk: DiskSpace;
-  /** Returns the quota of the tree; asked at every change. Without limits if absent. */
+  /** Called on every change. Unlimited if absent. */
   readonly quota?: () => Quota;
 }
 
-/** The calls of `Tree` that only read. */
+/** The read-only methods of `Tree`. */
 export class LayeredReader {
-  /** Number made from the image's version, which the ids of the base belong to, and from the store's epoch, which private ids belong to. */
+  /** Derived from the image version (for base ids) and the store's epoch (for private ids). */
   readonly generation: number;
   protected readonly store: PrivateStore;
   private readonly client: TagClient;
@@ -80,26 +79,22 @@ export class LayeredReader {
     return id;
   }
 
-  /** Returns the object that the client sees under a name; undefined if there is none. */
+  /** Looks up a name in both layers. */
   protected find(directory: ObjectId, written: Name): ObjectId | undefined {
-    const name = this.usualName(directory, written);
+    const name = this.canonicalName(directory, written);
     const own = this.store.entries(directory)?.get(name);
     if (own !== undefined) return own === 'whiteout' ? undefined : own.id;
     return this.findInBase(directory, name);
   }
 
-  /** Returns the object that the client sees under a name in the base; undefined if there is none. */
   protected findInBase(directory: ObjectId, name: Name): ObjectId | undefined {
     if (directory >= firstPrivateId) return undefined;
     const id = this.base.object(directory)?.directory?.resolve(name, this.client)?.id;
     return id === undefined || this.store.isDropped(id) ? undefined : id;
   }
 
-  /**
-   * Returns the name under which the private tree keeps an entry. `name$$$$` always means the file without a tag, and `name` the client's own version of it.
-   * If the client has no version of its own, both mean one file, which is kept as `name`.
-   */
-  protected usualName(directory: ObjectId, name: Name): Name {
+  /** `name$$$$` is the untagged file, and `name` the client's version. If both are the same file, the private tree stores it as `name`. */
+  protected canonicalName(directory: ObjectId, name: Name): Name {
     const plain = plainOf(name);
     return plain !== undefined && this.findInBase(directory, plain) === this.findInBase(directory, name) ? plain : name;
   }
@@ -155,7 +150,7 @@ export class LayeredReader {
   }
 }
 
-/** Returns the key by which a file is kept open or in memory. It contains the stamp, so a file that replaces another gets another key. */
+/** The cache key includes the stamp, so a replaced file gets a new one. */
 function keyOf({ path, stamp = '' }: Extract<Content, { readonly kind: 'file' }>): string {
   return `${path.toString('latin1')}\0${stamp}`;
 }

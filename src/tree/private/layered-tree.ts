@@ -1,5 +1,4 @@
-// A node's root as it is served: the private tree of the node over the base that all nodes share.
-// Changes go to the private tree. An object of the base is copied there at its first change. Reading is in layered-reader.ts.
+// A node's root: its writable private tree over the shared base. Base objects are copied up on first change. Read operations are in layered-reader.ts.
 import { isDeepStrictEqual } from 'node:util';
 import type { Content } from '../base.ts';
 import { type AttributeChange, type Name, type NewObject, nameMax, type ObjectId, type Space, type Tree, TreeError, type TreeUser } from '../tree.ts';
@@ -7,18 +6,18 @@ import { UserViews } from '../user-views.ts';
 import { ChangeClock } from './change-clock.ts';
 import type { Change } from './changes.ts';
 import { type LayeredOptions, LayeredReader } from './layered-reader.ts';
-import { inBlocks } from './private-state.ts';
-import { checkQuota, growth, objectBytes, spaceWithin } from './quota.ts';
+import { roundUpToBlocks } from './private-state.ts';
+import { checkQuota, maxWriteGrowth, objectBytes, spaceWithin } from './quota.ts';
 import { copiedUp } from './reconcile.ts';
 import type { PrivateObject } from './rows.ts';
-import { footprint } from './sparse-copy.ts';
+import { maxCopyBytes } from './sparse-copy.ts';
 
-/** Most names of one object, as on ext4. */
+/** Maximum hard link count, as on ext4. */
 const linkMax = 65_000;
 
 export class LayeredTree extends LayeredReader implements Tree {
   private readonly users: UserViews<LayeredTree>;
-  /** Files of the base that are being copied. */
+  /** Copy-ups in progress. */
   private readonly copying = new Map<ObjectId, Promise<void>>();
   private readonly times: ChangeClock;
 
@@ -37,7 +36,7 @@ export class LayeredTree extends LayeredReader implements Tree {
     checkFile(before);
     if (bytes.length === 0) return;
     const end = offset + bytes.length;
-    this.demand(before.content === 'base' ? this.copyBytes(id, before.size) + growth({ ...before, content: 0 }, offset, end) : growth(before, offset, end), 0);
+    this.reserveSpace(before.content === 'base' ? this.copyBytes(id, before.size) + maxWriteGrowth({ ...before, content: 0 }, offset, end) : maxWriteGrowth(before, offset, end), 0);
     const object = this.writable(id, before.size);
     this.store.writing(id);
     let allocated: number | undefined;
@@ -52,14 +51,14 @@ export class LayeredTree extends LayeredReader implements Tree {
 
   ready(id: ObjectId): Promise<void> | undefined {
     const { content, size } = this.privateObject(id);
-    if (!this.isFixed(content) || size === 0) return undefined;
+    if (!this.needsCopyUp(content) || size === 0) return undefined;
     const running = this.copying.get(id) ?? this.copyUp(id, size).finally(() => this.copying.delete(id));
     this.copying.set(id, running);
     return running;
   }
 
-  /** Returns true if the bytes of a file have to be copied before they are changed: they are the image's, or a backup reads them. */
-  private isFixed(content: PrivateObject['content']): boolean {
+  /** True for data that belongs to the base or is being read by a backup. */
+  private needsCopyUp(content: PrivateObject['content']): boolean {
     return content === 'base' || (content !== undefined && this.store.unused.isHeld(content));
   }
 
@@ -68,7 +67,7 @@ export class LayeredTree extends LayeredReader implements Tree {
     const source = this.sourceFor(id, before.content, size);
     const copy = await this.store.copy(source, size);
     if (copy === undefined) return;
-    // Another call may have changed or removed the file, or new overlays have other bytes for it.
+    // The file may have been changed, removed or replaced by new overlays during the copy.
     const isSame =
       before.content === 'base' ? !this.store.isDropped(id) && this.base.object(id)?.content === source : isDeepStrictEqual(this.store.object(id), before);
     const object = isSame && !this.store.isAdapting ? this.privateObject(id) : undefined;
@@ -76,22 +75,22 @@ export class LayeredTree extends LayeredReader implements Tree {
     else this.store.dispose(copy.content);
   }
 
-  /** Returns the bytes to copy, and takes the room for them. A copy of a private content is not for the node's quota: the old one goes with the backup. */
+  /** Returns the copy source and reserves space. Copying private content is not charged to the quota, since the original is freed after the backup. */
   private sourceFor(id: ObjectId, content: PrivateObject['content'], size: number): Content {
     if (typeof content !== 'number') {
-      this.demand(this.copyBytes(id, size), 1);
+      this.reserveSpace(this.copyBytes(id, size), 1);
       return this.sourceOf(id);
     }
-    this.disk.take(inBlocks(size));
+    this.disk.take(roundUpToBlocks(size));
     return this.store.source(content);
   }
 
-  /** Returns the file with a private content that may be changed. If it has none, copies the first `size` bytes of the present one. */
+  /** Returns the file with writable content, copying up its first `size` bytes if needed. */
   private writable(id: ObjectId, size: number): PrivateObject & { readonly content: number } {
     const object = this.privateObject(id);
     const { content } = object;
-    if (typeof content === 'number' && !this.isFixed(content)) return { ...object, content };
-    if (content === 'base') this.demand(0, 1);
+    if (typeof content === 'number' && !this.needsCopyUp(content)) return { ...object, content };
+    if (content === 'base') this.reserveSpace(0, 1);
     const copy = this.store.adopt(content === 'base' ? this.sourceOf(id) : this.sourceFor(id, content, size), size);
     const put = { ...object, ...copy, size };
     this.store.commit([{ put }]);
@@ -104,26 +103,26 @@ export class LayeredTree extends LayeredReader implements Tree {
     return source;
   }
 
-  /** Returns the most bytes on disk that copying a file from the base can take. */
+  /** Upper bound on the disk space for a copy-up. */
   private copyBytes(id: ObjectId, size: number): number {
-    return inBlocks(footprint(this.sourceOf(id), size));
+    return roundUpToBlocks(maxCopyBytes(this.sourceOf(id), size));
   }
 
-  /** Throws DQUOT if the node's quota has no room for so many more bytes and objects, and NOSPC if the server's disk has none. */
-  private demand(bytes: number, objects: number): void {
+  /** Throws DQUOT if the node's quota would be exceeded, or NOSPC if the disk is full. */
+  private reserveSpace(bytes: number, objects: number): void {
     checkQuota(this.quota(), this.store.usage, bytes, objects);
     this.disk.take(bytes + objects * objectBytes);
   }
 
-  /** Returns the object as it is in the private tree, or as it would be after copying it there. Records nothing. */
+  /** Returns the private object, or its would-be copy-up, without recording anything. */
   private privateObject(id: ObjectId): PrivateObject {
     return this.store.object(id) ?? copiedUp(this.baseObject(id));
   }
 
   create(directory: ObjectId, name: Name, object: NewObject, change: AttributeChange): ObjectId {
     this.checkDirectory(directory);
-    this.checkFree(directory, name);
-    this.demand(0, 1);
+    this.checkNameAvailable(directory, name);
+    this.reserveSpace(0, 1);
     const id = this.store.newId();
     const now = this.times.now();
     const content = object.kind === 'file' ? this.store.newContent() : undefined;
@@ -138,19 +137,19 @@ export class LayeredTree extends LayeredReader implements Tree {
       size,
       allocated: content !== undefined && size > 0 ? this.store.resize(content, size) : undefined,
       device: 'device' in object ? object.device : undefined,
-      atime: this.times.chosen(change.atime) ?? now,
-      mtime: this.times.chosen(change.mtime) ?? now,
+      atime: this.times.resolve(change.atime) ?? now,
+      mtime: this.times.resolve(change.mtime) ?? now,
       ctime: now,
       parent: directory,
       target: object.kind === 'symlink' ? object.target : undefined,
       content,
     };
     const written: readonly Change[] = content === undefined ? [] : [{ written: id }];
-    this.store.commit([{ put }, ...written, this.named(directory, name, id), this.touched(directory, object.kind === 'directory' ? 1 : 0)]);
+    this.store.commit([{ put }, ...written, this.addEntry(directory, name, id), this.touchDirectory(directory, object.kind === 'directory' ? 1 : 0)]);
     return id;
   }
 
-  private checkFree(directory: ObjectId, name: Name): void {
+  private checkNameAvailable(directory: ObjectId, name: Name): void {
     if (name.length > nameMax) throw new TreeError('NAMETOOLONG');
     if (this.find(directory, name) !== undefined) throw new TreeError('EXIST');
   }
@@ -163,8 +162,8 @@ export class LayeredTree extends LayeredReader implements Tree {
       mode: change.mode ?? object.mode,
       uid: change.uid ?? object.uid,
       gid: change.gid ?? object.gid,
-      atime: this.times.chosen(change.atime) ?? object.atime,
-      mtime: this.times.chosen(change.mtime) ?? (change.size === undefined ? object.mtime : now),
+      atime: this.times.resolve(change.atime) ?? object.atime,
+      mtime: this.times.resolve(change.mtime) ?? (change.size === undefined ? object.mtime : now),
       ctime: now,
     };
     this.store.commit([{ put }]);
@@ -176,7 +175,7 @@ export class LayeredTree extends LayeredReader implements Tree {
     const kept = Math.min(size, before.size);
     if (before.content === 'base') {
       if (size === before.size) return before;
-      this.demand(this.copyBytes(id, kept), 0);
+      this.reserveSpace(this.copyBytes(id, kept), 0);
     }
     const object = this.writable(id, kept);
     this.store.writing(id);
@@ -188,20 +187,20 @@ export class LayeredTree extends LayeredReader implements Tree {
     const object = this.privateObject(id);
     if (object.kind === 'directory') throw new TreeError('ISDIR');
     if (object.links >= linkMax) throw new TreeError('MLINK');
-    this.checkFree(directory, name);
-    this.store.commit([{ put: { ...object, links: object.links + 1, ctime: this.times.now() } }, this.named(directory, name, id), this.touched(directory, 0)]);
+    this.checkNameAvailable(directory, name);
+    this.store.commit([{ put: { ...object, links: object.links + 1, ctime: this.times.now() } }, this.addEntry(directory, name, id), this.touchDirectory(directory, 0)]);
   }
 
   remove(directory: ObjectId, name: Name): void {
     const id = this.lookup(directory, name);
     if (this.attributes(id).kind === 'directory') throw new TreeError('ISDIR');
-    this.store.commit([this.unnamed(directory, name), this.unlinked(id), this.touched(directory, 0)]);
+    this.store.commit([this.removeEntry(directory, name), this.dropLink(id), this.touchDirectory(directory, 0)]);
   }
 
   removeDirectory(directory: ObjectId, name: Name): void {
     const id = this.lookup(directory, name);
     this.checkEmpty(id);
-    this.store.commit([this.unnamed(directory, name), { drop: id }, this.touched(directory, -1)]);
+    this.store.commit([this.removeEntry(directory, name), { drop: id }, this.touchDirectory(directory, -1)]);
   }
 
   private checkEmpty(directory: ObjectId): void {
@@ -219,23 +218,23 @@ export class LayeredTree extends LayeredReader implements Tree {
     const isDirectory = moved.kind === 'directory';
     if (isDirectory && this.isWithin(to, id)) throw new TreeError('INVAL', 'a directory cannot be moved into itself');
     const changes: Change[] = [];
-    if (target !== undefined) changes.push(this.replaced(from, target, isDirectory));
-    changes.push({ put: { ...moved, parent: to, ctime: this.times.now() } }, this.unnamed(from, name), this.named(to, newName, id));
+    if (target !== undefined) changes.push(this.replaceTarget(from, target, isDirectory));
+    changes.push({ put: { ...moved, parent: to, ctime: this.times.now() } }, this.removeEntry(from, name), this.addEntry(to, newName, id));
     const lost = isDirectory ? 1 : 0;
     const gained = isDirectory && target === undefined ? 1 : 0;
-    if (from === to) changes.push(this.touched(from, gained - lost));
-    else changes.push(this.touched(from, -lost), this.touched(to, gained));
+    if (from === to) changes.push(this.touchDirectory(from, gained - lost));
+    else changes.push(this.touchDirectory(from, -lost), this.touchDirectory(to, gained));
     this.store.commit(changes);
   }
 
-  /** Returns the change that removes the object which a rename replaces. Throws the errors of rename(2). */
-  private replaced(from: ObjectId, target: ObjectId, byDirectory: boolean): Change {
+  /** Returns the change that removes a rename's target. Throws the errors of rename(2). */
+  private replaceTarget(from: ObjectId, target: ObjectId, byDirectory: boolean): Change {
     const isDirectory = this.attributes(target).kind === 'directory';
-    if (isDirectory && this.isWithin(from, target)) throw new TreeError('NOTEMPTY'); // this is checked before the kinds, as in Linux
+    if (isDirectory && this.isWithin(from, target)) throw new TreeError('NOTEMPTY'); // checked before the file types, as in Linux
     if (isDirectory && !byDirectory) throw new TreeError('ISDIR');
     if (!isDirectory && byDirectory) throw new TreeError('NOTDIR');
     if (isDirectory) this.checkEmpty(target);
-    return isDirectory ? { drop: target } : this.unlinked(target);
+    return isDirectory ? { drop: target } : this.dropLink(target);
   }
 
   private isWithin(directory: ObjectId, ancestor: ObjectId): boolean {
@@ -243,23 +242,23 @@ export class LayeredTree extends LayeredReader implements Tree {
     return true;
   }
 
-  private named(directory: ObjectId, name: Name, id: ObjectId): Change {
-    return { name: [directory, this.usualName(directory, name), id, this.store.newCookie()] };
+  private addEntry(directory: ObjectId, name: Name, id: ObjectId): Change {
+    return { name: [directory, this.canonicalName(directory, name), id, this.store.newCookie()] };
   }
 
-  private unnamed(directory: ObjectId, written: Name): Change {
-    const name = this.usualName(directory, written);
+  private removeEntry(directory: ObjectId, written: Name): Change {
+    const name = this.canonicalName(directory, written);
     return this.findInBase(directory, name) === undefined ? { unname: [directory, name] } : { whiteout: [directory, name] };
   }
 
-  /** Returns the change of an object that loses one name: it has a link less, or is removed with its last name. */
-  private unlinked(id: ObjectId): Change {
+  /** Returns the change that decrements the link count, or removes the object at zero. */
+  private dropLink(id: ObjectId): Change {
     const object = this.privateObject(id);
     return object.links <= 1 ? { drop: id } : { put: { ...object, links: object.links - 1, ctime: this.times.now() } };
   }
 
-  /** Returns the change of a directory in which a name was added or removed; `links` is the change in the number of its subdirectories. */
-  private touched(directory: ObjectId, links: number): Change {
+  /** Returns the change that updates a directory's times and adds `links` to its link count. */
+  private touchDirectory(directory: ObjectId, links: number): Change {
     const now = this.times.now();
     const object = this.privateObject(directory);
     return { put: { ...object, links: object.links + links, mtime: now, ctime: now } };

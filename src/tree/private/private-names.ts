@@ -1,20 +1,20 @@
-// The names that a node has made or removed in one directory. No call looks at all of them, because there can be millions.
+// A node's entries and whiteouts in one directory, indexed to scale to millions of names.
 import { firstPrivateId, lastPrivateNumber } from '../base.ts';
 import { TextMap } from '../large-maps.ts';
 import type { DirectoryEntry, Name, ObjectId } from '../tree.ts';
 
-/** The entry of a name in a private directory: an object, or a whiteout that hides the base's entry of that name. */
+/** A whiteout hides the base's entry of the same name. */
 export type PrivateEntry = { readonly id: ObjectId; readonly cookie: number } | 'whiteout';
 
-/** Some entries in the order of their cookies, as columns. */
+/** A block of entries in cookie order, stored by column. */
 interface Run {
   readonly names: Name[];
   readonly ids: ObjectId[];
   readonly cookies: number[];
 }
 
-/** Entries after which a new run begins. A name is searched in its run. */
-const runEntries = 64;
+/** Lookups within a run are linear. */
+const entriesPerRun = 64;
 
 export class PrivateNames {
   /** The entries in the order of their cookies. No run is empty. */
@@ -40,13 +40,13 @@ export class PrivateNames {
     this.delete(name);
     let run = this.runs.at(-1);
     if (run !== undefined && cookie < lastCookie(run)) {
-      // A journal that was rewritten while the tree went on repeats the changes of that time.
+      // Out of order: a compacted journal repeats the changes made during compaction.
       run = this.runs[this.runsBelow(cookie)] ?? run;
       const at = run.cookies.findIndex((other) => other >= cookie);
       run.names.splice(at, 0, name);
       run.ids.splice(at, 0, id);
       run.cookies.splice(at, 0, cookie);
-    } else if (run !== undefined && run.names.length < runEntries) {
+    } else if (run !== undefined && run.names.length < entriesPerRun) {
       run.names.push(name);
       run.ids.push(id);
       run.cookies.push(cookie);
@@ -73,23 +73,20 @@ export class PrivateNames {
     for (const column of [run.names, run.ids, run.cookies]) column.splice(at, 1);
   }
 
-  /**
-   * Yields the entries that clients see after `cookie`, the newest first. A program that replaces or renames each file while it lists the directory would
-   * otherwise find the new entry at the end, again and again.
-   */
+  /** Yields entries after `cookie`, newest first. Otherwise a program that replaces or renames files while listing them would never finish. */
   *listed(cookie: number): Iterable<DirectoryEntry> {
-    const before = shown(cookie);
+    const before = mirrorCookie(cookie);
     for (let index = this.runsBelow(before); index >= 0; index--) {
       const run = this.runs[index];
       if (run === undefined) continue;
       for (let at = run.names.length - 1; at >= 0; at--) {
         const { name, id, cookie: own } = entryAt(run, at);
-        if (own < before) yield { name, id, cookie: shown(own) };
+        if (own < before) yield { name, id, cookie: mirrorCookie(own) };
       }
     }
   }
 
-  /** Gives the entries new cookies from the first on, in the same order. Returns the next free one. */
+  /** Renumbers the cookies, preserving order. Returns the next free one. */
   renewCookies(): number {
     let cookie = firstPrivateId;
     for (const { cookies } of this.runs) for (let at = 0; at < cookies.length; at++) cookies[at] = cookie++;
@@ -123,7 +120,7 @@ function lastCookie({ cookies }: Run): number {
   return cookies[cookies.length - 1] ?? 0;
 }
 
-/** Converts between the cookie of an entry and the one that clients see: the newest entry gets the smallest. */
-function shown(cookie: number): number {
+/** Converts between stored and client-visible cookies, which run in opposite directions. */
+function mirrorCookie(cookie: number): number {
   return firstPrivateId + (lastPrivateNumber - cookie);
 }

@@ -1,16 +1,16 @@
-// The objects of a private tree by their ids. The node's own files are rows of numbers, which the garbage collector need not look at.
+// A private tree's objects by id. Node-created files are stored as typed-array rows, which the garbage collector need not scan.
 import { NumberMap } from '../large-maps.ts';
 import type { Kind, ObjectId } from '../tree.ts';
 import type { PrivateObject } from './rows.ts';
 import { contentColumn, fileColumns, isOwnFile, readRow, writeRow } from './rows.ts';
 
-/** Rows that are allocated at once: 30 KiB, which also the smallest tree takes. */
+/** 30 KiB per page, which is also the minimum per tree. */
 const pageRows = 256;
 
 export class PrivateObjects {
-  /** All objects but the node's own files: directories, symlinks, devices, and changed objects of the base. */
+  /** Directories, symlinks, devices and copied-up objects. */
   readonly others = new NumberMap<PrivateObject>();
-  /** The number of each file's row. */
+  /** Row index by file id. */
   private readonly rows = new NumberMap<number>();
   private readonly pages: Float64Array[] = [];
   private readonly freeRows: number[] = [];

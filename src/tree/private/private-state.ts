@@ -5,53 +5,51 @@ import { NumberMap } from '../large-maps.ts';
 import { NumberSeries } from '../number-series.ts';
 import type { Name, ObjectId } from '../tree.ts';
 import type { Change } from './changes.ts';
-import { LeftOpen } from './left-open.ts';
-import { NewNumbers } from './new-numbers.ts';
+import { SillyRenames } from './silly-renames.ts';
+import { IdAllocator } from './id-allocator.ts';
 import { PrivateNames } from './private-names.ts';
 import { PrivateObjects } from './private-objects.ts';
 import type { PrivateObject } from './rows.ts';
 import { fileColumns, readRow } from './rows.ts';
 
-/** Size of a private tree: `bytes` of its contents on disk, and `objects` that the node created or whose contents it copied. */
+/** Allocated content bytes, and the number of objects created or with copied-up data. */
 export interface Usage {
   readonly bytes: number;
   readonly objects: number;
 }
 
-/** Unit in which file systems give room to files, in bytes. */
+/** File system allocation unit. */
 const blockBytes = 4096;
 
-/** Rounds up to whole blocks. */
-export function inBlocks(bytes: number): number {
+export function roundUpToBlocks(bytes: number): number {
   return Math.ceil(bytes / blockBytes) * blockBytes;
 }
 
 /** Returns the bytes on disk of an object's private content. */
 export function contentBytes({ content, allocated, size }: PrivateObject): number {
-  return typeof content === 'number' ? (allocated ?? inBlocks(size)) : 0;
+  return typeof content === 'number' ? (allocated ?? roundUpToBlocks(size)) : 0;
 }
 
 /** Returns 1 for an object that counts for the quota, else 0. */
-function counts({ id, content }: PrivateObject): number {
+function quotaObjectCount({ id, content }: PrivateObject): number {
   return id >= firstPrivateId || typeof content === 'number' ? 1 : 0;
 }
 
 export class PrivateState {
   readonly objects = new PrivateObjects();
   readonly names = new NumberMap<PrivateNames>();
-  readonly leftOpen = new LeftOpen();
-  /** Objects of the base that have no name any more. */
+  readonly leftOpen = new SillyRenames();
+  /** Base objects with no links left. */
   readonly dropped = new Set<ObjectId>();
-  /** Stored paths of changed objects of the base, by which the objects are found in another version of the image. */
+  /** Stored paths of changed base objects, for finding them in another image version. */
   readonly paths = new Map<ObjectId, string>();
   /** Files that were written since the journal recorded their size and times. */
   readonly written = new NumberMap<true>();
   start: { readonly version: string; readonly epoch: number } | undefined;
-  readonly ids = new NewNumbers();
+  readonly ids = new IdAllocator();
   series = new NumberSeries();
-  /** The next number for a content: the name of a file, which may be of any size. */
+  /** Content numbers are only file names, so they have no upper limit. */
   nextContent: number = firstPrivateId;
-  /** The next number for the cookie of a name: larger than all others. */
   nextCookie: number = firstPrivateId;
   private readonly used = { bytes: 0, objects: 0 };
 
@@ -59,7 +57,7 @@ export class PrivateState {
     return { ...this.used };
   }
 
-  /** Applies a change. Returns the number of a content that is not used any more, if there is one. */
+  /** Applies a change and returns the content number it frees, if any. */
   apply(change: Change): number | undefined {
     if ('put' in change) return this.put(change.put, change.path);
     if ('drop' in change) return this.drop(change.drop, change.path);
@@ -67,10 +65,10 @@ export class PrivateState {
       this.setName(...change.name);
     } else if ('whiteout' in change) {
       this.namesIn(change.whiteout[0]).hide(change.whiteout[1]);
-      this.leftOpen.unnamed(...change.whiteout);
+      this.leftOpen.onNameRemoved(...change.whiteout);
     } else if ('unname' in change) {
       this.names.get(change.unname[0])?.delete(change.unname[1]);
-      this.leftOpen.unnamed(...change.unname);
+      this.leftOpen.onNameRemoved(...change.unname);
     } else if ('written' in change) {
       if (this.objects.has(change.written)) this.written.set(change.written, true);
     } else if ('files' in change) {
@@ -120,7 +118,7 @@ export class PrivateState {
     return typeof object?.content === 'number' ? object.content : undefined;
   }
 
-  /** Replaces an object without a change of the journal, for sizes and times that its inode knows too. Returns the former one. */
+  /** Replaces an object without journaling, for sizes and times recoverable from its content file. Returns the old object. */
   set(object: PrivateObject): PrivateObject | undefined {
     const before = this.objects.get(object.id);
     if (before !== undefined) this.count(before, -1);
@@ -131,10 +129,10 @@ export class PrivateState {
 
   private count(object: PrivateObject, sign: 1 | -1): void {
     this.used.bytes += sign * contentBytes(object);
-    this.used.objects += sign * counts(object);
+    this.used.objects += sign * quotaObjectCount(object);
   }
 
-  /** Gives the names of each directory new cookies from the first on, in the same order. A listing that has begun can show names twice, but misses none. */
+  /** Renumbers all cookies, preserving order. A listing in progress may repeat names but misses none. */
   renewCookies(): void {
     this.nextCookie = firstPrivateId;
     for (const names of this.names.values()) this.nextCookie = Math.max(this.nextCookie, names.renewCookies());
@@ -142,7 +140,7 @@ export class PrivateState {
 
   setName(directory: ObjectId, name: Name, id: ObjectId, cookie: number): void {
     this.namesIn(directory).set(name, id, cookie);
-    this.leftOpen.named(directory, name);
+    this.leftOpen.onNameAdded(directory, name);
     this.nextCookie = Math.max(this.nextCookie, cookie + 1);
   }
 

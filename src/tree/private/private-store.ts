@@ -1,36 +1,36 @@
-// Stores what one node has written: names and attributes in a journal, and a file for each content.
+// Persists a node's changes: metadata in a journal, and file data in content files.
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
-import { forEach, inTurns, type Steps } from '../../base/steps.ts';
+import { forEach, runCooperatively, type Steps } from '../../base/steps.ts';
 import { type Base, type Content, lastPrivateNumber } from '../base.ts';
 import { ioError, type OpenFiles } from '../open-files.ts';
 import type { TagClient } from '../tags/tags.ts';
 import type { ObjectId } from '../tree.ts';
 import type { Change } from './changes.ts';
 import { Contents } from './contents.ts';
-import type { LeftOpen } from './left-open.ts';
+import type { SillyRenames } from './silly-renames.ts';
 import type { PrivateNames } from './private-names.ts';
-import { inBlocks, PrivateState, type Usage } from './private-state.ts';
+import { roundUpToBlocks, PrivateState, type Usage } from './private-state.ts';
 import { rebase, withPath } from './rebase.ts';
 import { reconcile } from './reconcile.ts';
-import { Recovery, sparse } from './recovery.ts';
+import { Recovery, allocatedIfSparse } from './recovery.ts';
 import type { PrivateObject } from './rows.ts';
-import { writtenAtOnce, writtenFiles } from './snapshot.ts';
+import { writtenBatchSize, writtenFiles } from './snapshot.ts';
 import { StateJournal } from './state-journal.ts';
 import { UnusedContents } from './unused-contents.ts';
 
 export class PrivateStore {
   private currentBase: Base;
-  /** Random number made with the store, which tells it from an earlier store of the same node that was wiped. */
+  /** Random; distinguishes this store from an earlier, wiped one of the same node. */
   readonly epoch: number;
   private readonly client: TagClient;
   private readonly journal: StateJournal;
   private readonly contents: Contents;
   private readonly recovery: Recovery;
-  /** The store is being adapted to another base, and must not be changed. */
+  /** No changes are allowed during a rebase. */
   isAdapting = false;
   readonly unused = new UnusedContents();
-  /** The start of this opening's series, until it is in the journal. It goes with the first change, so that reading writes nothing. */
+  /** This session's series start. Journaled with the first change, so that reading writes nothing. */
   private unrecorded: readonly Change[] = [];
 
   private constructor(base: Base, client: TagClient, journal: StateJournal, contents: Contents) {
@@ -43,14 +43,11 @@ export class PrivateStore {
     this.epoch = start?.epoch ?? randomBytes(4).readUInt32BE(0);
     this.state.start = { version: base.version, epoch: this.epoch };
     if (start === undefined) journal.record([{ start: { ...this.state.start, next: this.state.ids.unused } }]);
-    else if (start.version !== base.version) journal.fallBehind();
+    else if (start.version !== base.version) journal.markBehind();
     if (start !== undefined) this.unrecorded = [{ start: { ...this.state.start, ...this.state.series.begin(this.state.ids.unused) } }];
   }
 
-  /**
-   * Opens the store in `directory` over `base`, as `client` sees it. Changes that were made over another version of the image are carried over by path;
-   * `catchUp` stores the result. `files` keeps the contents open, for several stores together.
-   */
+  /** Opens the store over `base`. Changes made over another image version are rebased by path; `catchUp` persists the result. `files` is a descriptor cache shared between stores. */
   static *opening(directory: string, base: Base, client: TagClient, files?: OpenFiles): Steps<PrivateStore> {
     const contents = new Contents(join(directory, 'content'), 'owner', files);
     const store = new PrivateStore(base, client, yield* StateJournal.opening(join(directory, 'journal'), new PrivateState()), contents);
@@ -59,7 +56,7 @@ export class PrivateStore {
       yield* store.adapt(base);
       return store;
     } catch (error) {
-      void Promise.allSettled([store.abandon()]); // frees the descriptor; nothing was promised, and the caller gets the first error
+      void Promise.allSettled([store.abandon()]); // only releases the descriptor; the caller gets the original error
       throw error;
     }
   }
@@ -68,7 +65,7 @@ export class PrivateStore {
     return this.journal.state;
   }
 
-  /** Leaves the files of all contents as they are until `unused.letGo`, so that a backup has them as of one moment. */
+  /** Freezes all content files until `unused.release`, for a consistent backup. */
   hold(): void {
     this.unused.hold(this.state.nextContent);
   }
@@ -77,7 +74,7 @@ export class PrivateStore {
     return this.currentBase;
   }
 
-  /** Replaces the base by the same version of the image with other overlays; `catchUp` stores the result. */
+  /** Switches to the same image version with different overlays; `catchUp` persists the result. */
   *replacingBase(base: Base): Steps {
     this.isAdapting = true;
     let isSame = true;
@@ -89,24 +86,24 @@ export class PrivateStore {
     this.isAdapting = false;
   }
 
-  /** Adapts the state to a base. If the disk is full, the result is in memory only, so that nodes can go on reading. */
+  /** On a full disk the result stays in memory only, so nodes can keep reading. */
   private *adapt(base: Base): Steps {
     const state = yield* rebase(this.state, base);
-    const isMoved = state !== this.state;
+    const isRebased = state !== this.state;
     const unused: (number | undefined)[] = [];
-    yield* forEach(yield* reconcile(state, base, this.client, isMoved), (correction) => {
+    yield* forEach(yield* reconcile(state, base, this.client, isRebased), (correction) => {
       const change = withPath(correction, base);
-      if (!isMoved) this.journal.record([change]);
+      if (!isRebased) this.journal.record([change]);
       unused.push(state.apply(change));
     });
-    if (isMoved) this.journal.fallBehind(state);
+    if (isRebased) this.journal.markBehind(state);
     yield* forEach(unused, (content) => this.release(content));
   }
 
-  /** Rewrites the journal in turns if it describes the tree over another base. Begins to shorten a long one. */
+  /** Rewrites the journal incrementally after a rebase, and starts compacting a long one. */
   async catchUp(): Promise<void> {
     await this.journal.catchUp();
-    this.journal.shorten();
+    this.journal.compactIfLong();
   }
 
   object(id: ObjectId): PrivateObject | undefined {
@@ -117,18 +114,18 @@ export class PrivateStore {
     return this.state.dropped.has(id);
   }
 
-  /** Returns the node's names in a directory, with whiteouts, in the order of their cookies. Undefined if the node changed no name there. */
+  /** Returns a directory's private entries and whiteouts, if it has any. */
   entries(directory: ObjectId): PrivateNames | undefined {
     return this.state.names.get(directory);
   }
 
-  /** Returns false if somebody has removed or replaced the files of the store. */
+  /** Returns false if the store's files were removed or replaced. */
   isInPlace(): boolean {
     return this.journal.isInPlace();
   }
 
-  /** The places of files that the node removed while they were open. */
-  get leftOpen(): LeftOpen {
+  /** Files that the node unlinked while open. */
+  get leftOpen(): SillyRenames {
     return this.state.leftOpen;
   }
 
@@ -136,7 +133,6 @@ export class PrivateStore {
     return this.state.usage;
   }
 
-  /** Returns the number for a new object. */
   newId(): ObjectId {
     return this.state.ids.next(this.state.objects);
   }
@@ -149,18 +145,17 @@ export class PrivateStore {
     return this.state.nextContent++;
   }
 
-  /** Returns the cookie for a new name. */
   newCookie(): number {
     if (this.state.nextCookie > lastPrivateNumber) {
       this.state.renewCookies();
-      this.journal.fallBehind();
+      this.journal.markBehind();
     }
     return this.state.nextCookie++;
   }
 
-  /** Writes `changes` to the journal as one entry and applies them. Sizes and times of written files go before, if `writtenMax` have gathered. */
-  commit(changes: readonly Change[], writtenMax = writtenAtOnce): void {
-    const settled = this.state.written.size >= writtenMax ? writtenFiles(this.state) : [];
+  /** Journals `changes` as one entry and applies them. Prepends the sizes and times of written files once `maxWritten` have accumulated. */
+  commit(changes: readonly Change[], maxWritten = writtenBatchSize): void {
+    const settled = this.state.written.size >= maxWritten ? writtenFiles(this.state) : [];
     const recorded = [...this.unrecorded, ...settled, ...changes.map((change) => withPath(change, this.currentBase))];
     try {
       this.journal.append(recorded);
@@ -170,7 +165,7 @@ export class PrivateStore {
     }
     this.unrecorded = [];
     for (const change of recorded) this.release(this.state.apply(change));
-    this.journal.shorten();
+    this.journal.compactIfLong();
   }
 
   private release(unused: number | undefined): void {
@@ -179,7 +174,7 @@ export class PrivateStore {
     this.unused.add([unused]);
   }
 
-  /** Removes the new contents of changes that could not be recorded, because a full disk needs the room at once. */
+  /** Removes the new contents of a failed commit right away, since the disk may be full. */
   private discard(changes: readonly Change[]): void {
     for (const change of changes) {
       if (!('put' in change)) continue;
@@ -188,10 +183,7 @@ export class PrivateStore {
     }
   }
 
-  /**
-   * Must be called before a file's bytes are written. Records that its inode has the right size and times from now on, so that a crash does not restore old
-   * ones.
-   */
+  /** Call before writing. Marks the content file's size and times as authoritative, so a crash does not restore old ones. */
   writing(id: ObjectId): void {
     if (!this.state.written.has(id)) this.commit([{ written: id }]);
   }
@@ -205,10 +197,10 @@ export class PrivateStore {
     return this.contents.read(content, target, offset);
   }
 
-  /** Writes to a file's content. Returns the content's bytes on disk if holes make them less than the file's size. */
+  /** Returns the allocated bytes if the file is sparse. */
   write(object: PrivateObject & { readonly content: number }, bytes: Buffer, offset: number): number | undefined {
     this.contents.write(object.content, bytes, offset, object.size);
-    const isDense = object.allocated === undefined && offset <= inBlocks(object.size);
+    const isDense = object.allocated === undefined && offset <= roundUpToBlocks(object.size);
     return isDense ? undefined : this.allocated(object.content, Math.max(object.size, offset + bytes.length));
   }
 
@@ -218,7 +210,7 @@ export class PrivateStore {
   }
 
   private allocated(content: number, size: number): number | undefined {
-    return sparse(this.contents.allocated(content), size);
+    return allocatedIfSparse(this.contents.allocated(content), size);
   }
 
   /** Returns the bytes of a private content as a source for `adopt` and `copy`. */
@@ -233,7 +225,7 @@ export class PrivateStore {
     return { content, allocated: this.allocated(content, size) };
   }
 
-  /** Does the work of `adopt` while other work goes on. Undefined if the store was closed meanwhile. */
+  /** Asynchronous version of `adopt`. Undefined if the store was closed meanwhile. */
   async copy(source: Content, size: number): Promise<{ readonly content: number; readonly allocated: number | undefined } | undefined> {
     const content = this.newContent();
     return (await this.contents.copy(content, source, size)) ? { content, allocated: this.allocated(content, size) } : undefined;
@@ -244,7 +236,7 @@ export class PrivateStore {
     this.contents.remove(content);
   }
 
-  /** Settles when the journal is on disk, with all names and attributes, and so are the contents that it says were copied or truncated. */
+  /** Resolves once the journal, and the contents it records as copied or truncated, are on disk. */
   async stable(): Promise<void> {
     const unused = this.journal.isBehind ? [] : this.unused.take();
     try {
@@ -254,20 +246,20 @@ export class PrivateStore {
       this.unused.add(unused);
       throw error;
     }
-    if (unused.length > 0) await inTurns(this.contents.removing(unused));
+    if (unused.length > 0) await runCooperatively(this.contents.removing(unused));
   }
 
-  /** Settles when an object's bytes are on disk, with its attributes and names. */
+  /** Resolves once an object's data and metadata are on disk. */
   async sync(id: ObjectId): Promise<void> {
     const object = this.object(id);
     if (typeof object?.content === 'number') {
-      if (object.size > 0 && this.recovery.isOld(object.content)) this.contents.doubt(object.content);
+      if (object.size > 0 && this.recovery.isOld(object.content)) this.contents.markUnsynced(object.content);
       await this.contents.sync(object.content);
     }
     await this.stable();
   }
 
-  /** Closes the store. Before that, records the exact sizes and times of all written files. */
+  /** Journals the sizes and times of all written files before closing. */
   async close(): Promise<void> {
     this.journal.end();
     try {

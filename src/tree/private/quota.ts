@@ -1,13 +1,10 @@
-// Limits the growth of private trees: each has a quota, and all together must leave some of the server's disk free.
+// Per-tree quotas, and a free space reserve on the server's disk.
 import type { Clock } from '../../base/clock.ts';
 import { type Space, TreeError } from '../tree.ts';
-import { contentBytes, inBlocks, type Usage } from './private-state.ts';
+import { contentBytes, roundUpToBlocks, type Usage } from './private-state.ts';
 import type { PrivateObject } from './rows.ts';
 
-/**
- * Limits of one private tree: `bytes` on the server's disk, without holes, as the quotas of ext4 and XFS count them; and `objects` that the node created or
- * whose contents it copied.
- */
+/** `bytes` excludes holes, like ext4 and XFS quotas. `objects` counts those created or with copied-up data. */
 export interface Quota {
   readonly bytes: number;
   readonly objects: number;
@@ -15,10 +12,10 @@ export interface Quota {
 
 export const unlimited: Quota = { bytes: Number.POSITIVE_INFINITY, objects: Number.POSITIVE_INFINITY };
 
-/** Time after which the free space is measured again, in milliseconds, because other programs write to the disk too. */
-const measurementLifetime = 1000;
+/** Other processes also write to the disk. */
+const freeSpaceTtlMs = 1000;
 
-/** Room that is counted for a new object's lines in the journal, in bytes. */
+/** Estimated journal space for a new object. */
 export const objectBytes = 1024;
 
 /** The free space of a file system on which several trees are stored. */
@@ -41,10 +38,10 @@ export class DiskSpace {
     return { ...space, freeBytes: Math.max(0, space.freeBytes - this.reserve()) };
   }
 
-  /** Takes `bytes` from the free space. Throws NOSPC if the reserve would be touched. */
+  /** Throws NOSPC if `bytes` would cut into the reserve. */
   take(bytes: number): void {
     const now = this.clock.now();
-    if (bytes > this.left || Math.abs(now - this.measuredAt) > measurementLifetime) {
+    if (bytes > this.left || Math.abs(now - this.measuredAt) > freeSpaceTtlMs) {
       this.left = this.space.freeBytes;
       this.measuredAt = now;
     }
@@ -70,9 +67,9 @@ export function spaceWithin(quota: Quota, usage: Usage, disk: Space): Space {
   return { ...bytes, ...objects };
 }
 
-/** Returns the most bytes on disk by which a write can make a private content larger. The exact number is not known before, because the file may have holes. */
-export function growth(object: PrivateObject, offset: number, end: number): number {
-  const touched = inBlocks(end) - (inBlocks(offset + 1) - inBlocks(1));
-  const possible = inBlocks(Math.max(object.size, end)) - contentBytes(object);
+/** Upper bound on the bytes that a write allocates. The exact amount depends on holes. */
+export function maxWriteGrowth(object: PrivateObject, offset: number, end: number): number {
+  const touched = roundUpToBlocks(end) - (roundUpToBlocks(offset + 1) - roundUpToBlocks(1));
+  const possible = roundUpToBlocks(Math.max(object.size, end)) - contentBytes(object);
   return Math.max(0, Math.min(touched, possible));
 }

@@ -9,19 +9,16 @@ import type { Change } from './changes.ts';
 import type { PrivateState } from './private-state.ts';
 import type { PrivateObject } from './rows.ts';
 
-/** Returns the private object that stands for an object of the base directly after it was copied. */
+/** Returns the initial private copy of a base object. */
 export function copiedUp(object: BaseObject): PrivateObject {
   const { id, kind, mode, links, uid, gid, size, device, atime, mtime, ctime, parent, target } = object;
   return { id, kind, mode, links, uid, gid, size, device, atime, mtime, ctime, parent, target, content: kind === 'file' ? 'base' : undefined, below: ctime };
 }
 
-/**
- * Returns the changes that adapt `state` to `base`; empty if there is nothing to do. `isMoved`: the private tree was carried over to another image, which can
- * take names away also from files that the node made. Otherwise these are left out, because there can be a million of them.
- */
-export function* reconcile(state: PrivateState, base: Base, client: TagClient, isMoved: boolean): Steps<readonly Change[]> {
-  const concerns = (id: ObjectId) => isMoved || id < firstPrivateId || state.objects.others.get(id)?.kind === 'directory';
-  const { names, subdirectories } = yield* countNames(state, base, client, concerns);
+/** Returns the changes that adapt `state` to `base`. Node-created files, possibly a million, are checked only if `isRebased`, since only a rebase can unlink them. */
+export function* reconcile(state: PrivateState, base: Base, client: TagClient, isRebased: boolean): Steps<readonly Change[]> {
+  const needsCheck = (id: ObjectId) => isRebased || id < firstPrivateId || state.objects.others.get(id)?.kind === 'directory';
+  const { names, subdirectories } = yield* countNames(state, base, client, needsCheck);
   const corrections = (id: ObjectId, known: PrivateObject | undefined): readonly Change[] => {
     const below = id < firstPrivateId ? base.object(id) : undefined;
     const kind = known?.kind ?? below?.kind;
@@ -36,8 +33,8 @@ export function* reconcile(state: PrivateState, base: Base, client: TagClient, i
   yield* forEach(names.keys(), (id) => {
     if (!state.objects.has(id)) changes.push(...corrections(id, undefined));
   });
-  yield* forEach((isMoved ? state.objects : state.objects.others).values(), (object) => {
-    if (concerns(object.id)) changes.push(...corrections(object.id, object));
+  yield* forEach((isRebased ? state.objects : state.objects.others).values(), (object) => {
+    if (needsCheck(object.id)) changes.push(...corrections(object.id, object));
   });
   return changes;
 }
@@ -51,19 +48,19 @@ function withLinks(known: PrivateObject | undefined, below: BaseObject | undefin
   return below === undefined || (links === below.links && !isDropped) ? [] : [{ put: { ...copiedUp(below), links } }];
 }
 
-/** Counts how the private tree changes the number of names of each object, and the number of subdirectories of each directory, compared with the base. */
+/** Counts link and subdirectory deltas relative to the base. */
 function* countNames(
   state: PrivateState,
   base: Base,
   client: TagClient,
-  concerns: (id: ObjectId) => boolean,
+  needsCheck: (id: ObjectId) => boolean,
 ): Steps<Record<'names' | 'subdirectories', NumberMap<number>>> {
   const names = new NumberMap<number>();
   const subdirectories = new NumberMap<number>();
-  const count = (directory: ObjectId, id: ObjectId, more: 1 | -1): void => {
+  const count = (directory: ObjectId, id: ObjectId, delta: 1 | -1): void => {
     const kind = state.objects.kind(id) ?? base.object(id)?.kind;
     const [counted, key] = kind === 'directory' ? [subdirectories, directory] : [names, id];
-    counted.set(key, (counted.get(key) ?? 0) + more);
+    counted.set(key, (counted.get(key) ?? 0) + delta);
   };
   for (const [directory, entries] of state.names) {
     const below = directory < firstPrivateId ? base.object(directory)?.directory : undefined;
@@ -74,22 +71,19 @@ function* countNames(
     yield* forEach(entries.whiteouts, hide);
     for (const run of entries.runs) {
       run.names.forEach(hide);
-      for (const id of run.ids.filter(concerns)) count(directory, id, 1);
+      for (const id of run.ids.filter(needsCheck)) count(directory, id, 1);
       yield;
     }
     yield;
   }
-  // A removed directory has no whiteouts any more, so the names that it has in the base are counted here.
+  // A removed directory has no whiteouts, so subtract its base entries here.
   yield* forEach(state.dropped, (directory) => {
     for (const { id } of base.object(directory)?.directory?.raw.values() ?? []) count(directory, id, -1);
   });
   return { names, subdirectories };
 }
 
-/**
- * Returns an object with the values that its original in the base has now, as far as the node did not change them. A directory gets a new time, so that
- * clients notice changed names.
- */
+/** Updates the attributes that the node has not overridden from the base. Bumps a directory's mtime so that clients notice changed entries. */
 function refreshed(object: PrivateObject, below: BaseObject | undefined): PrivateObject {
   if (below === undefined || (object.below !== undefined && isSameTime(object.below, below.ctime))) return object;
   const common = { ...object, below: below.ctime, ctime: nextTime(object.ctime) };

@@ -1,28 +1,28 @@
-// Writes the files that a node has made as rows of numbers, which take a fraction of the memory of objects and of the time to read them from a journal.
+// Encodes node-created files as numeric rows, which are much smaller than objects and faster to replay.
 import { firstPrivateId } from '../base.ts';
 import type { Attributes, ObjectId, Timestamp } from '../tree.ts';
 
-/** An object that the node created, or an object of the base that it changed. The latter keeps its id. */
+/** An object created by the node, or copied up from the base with its id unchanged. */
 export interface PrivateObject extends Attributes {
-  /** The directory that contains this one; correct for directories only. */
+  /** Reliable only for directories. */
   readonly parent: ObjectId;
   readonly target: string | undefined;
-  /** The place of a file's bytes: `base` for a file of the base, else the number of a private content. Undefined for other kinds of objects. */
+  /** Where a regular file's data is: in the base, or in a numbered content file. */
   readonly content: 'base' | number | undefined;
-  /** The ctime in the base when the object was last compared with it. If the base has another ctime now, the object was changed there. */
+  /** The base object's ctime at the last comparison, to detect changes in the base. */
   readonly below?: Timestamp | undefined;
 }
 
 export type OwnFile = PrivateObject & { readonly content: number };
 
-/** Returns true for a regular file that the base does not have. A row has all its values. */
+/** A regular file created by the node, which a row fully describes. */
 export function isOwnFile(object: PrivateObject): object is OwnFile {
   return object.id >= firstPrivateId && object.kind === 'file' && typeof object.content === 'number';
 }
 
-/** Numbers in the row of a file. Their order is part of the journal's format. */
+/** The column order is part of the journal format. */
 export const fileColumns = 15;
-/** The first columns, which are never negative. Seconds follow them. */
+/** The leading, non-negative columns. The rest are seconds. */
 export const unsignedColumns = 12;
 export const contentColumn = 1;
 
@@ -65,14 +65,14 @@ export function readRow(rows: Float64Array, at: number): OwnFile {
   };
 }
 
-/** Returns each number as its difference from the one in the row before. Files that were made together differ little, so most have one digit. */
+/** Delta-encodes each row against the previous one. For files created together, most deltas have one digit. */
 export function toDeltas(rows: ArrayLike<number>, columns: number): readonly number[] {
   const deltas: number[] = [];
   for (let at = 0; at < rows.length; at++) deltas.push((rows[at] ?? 0) - (at < columns ? 0 : (rows[at - columns] ?? 0)));
   return deltas;
 }
 
-/** Returns true for the deltas of whole rows of integers, in which the first `unsigned` columns are not negative. */
+/** Validates complete delta-encoded integer rows whose first `unsigned` columns are non-negative. */
 export function areDeltas(value: unknown, columns: number, unsigned = columns): value is readonly number[] {
   if (!Array.isArray(value) || value.length % columns !== 0) return false;
   for (let column = 0; column < columns; column++) {

@@ -1,14 +1,14 @@
-// Describes the state of a private tree by few changes, from which its journal is written anew.
+// Serializes a private tree's state for journal compaction.
 import type { ObjectId } from '../tree.ts';
 import type { Change } from './changes.ts';
 import type { PrivateState } from './private-state.ts';
 import type { PrivateObject } from './rows.ts';
 import { fileColumns, isOwnFile, toDeltas, writeRow } from './rows.ts';
 
-/** Most files of one change. A damaged line of the journal costs all of them. */
-const filesInChange = 64;
+/** A damaged journal line loses all of its files. */
+const maxFilesPerChange = 64;
 
-/** Yields entries of a journal that lead to `state`. The state may change between two entries, if these changes follow the last one. */
+/** Yields entries that recreate `state`. Concurrent changes are safe if they are appended afterwards. */
 export function* snapshot(state: PrivateState): Iterable<readonly Change[]> {
   const { start } = state;
   if (start !== undefined) yield [...state.series.starts, { next: state.ids.unused }].map((numbers) => ({ start: { ...start, ...numbers } }));
@@ -21,22 +21,22 @@ export function* snapshot(state: PrivateState): Iterable<readonly Change[]> {
   }
 }
 
-/** Written files that are recorded together. No more are left for closing a tree, or for opening it after a crash. */
-export const writtenAtOnce = 1000;
+/** Written files journaled together. Limits the work on close and in crash recovery. */
+export const writtenBatchSize = 1000;
 
-/** Returns the changes that record sizes and times of written files, `writtenAtOnce` at most. */
+/** Returns changes that record the sizes and times of up to `writtenBatchSize` written files. */
 export function writtenFiles(state: PrivateState): readonly Change[] {
   const files: PrivateObject[] = [];
   for (const id of state.written.keys()) {
     const file = state.objects.get(id);
-    if (file !== undefined && files.push(file) === writtenAtOnce) break;
+    if (file !== undefined && files.push(file) === writtenBatchSize) break;
   }
   return [...puts(state, files)];
 }
 
 /** Yields the changes that record some objects of `state`. */
 function* puts(state: PrivateState, objects: Iterable<PrivateObject>): Iterable<Change> {
-  const rows = new Float64Array(filesInChange * fileColumns);
+  const rows = new Float64Array(maxFilesPerChange * fileColumns);
   let end = 0;
   for (const object of objects) {
     if (!isOwnFile(object)) {

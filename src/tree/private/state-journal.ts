@@ -1,7 +1,7 @@
-// The journal of a private tree. When it has become long, or lacks changes, it is written anew from the state in memory.
+// A private tree's journal, rewritten from memory when it is too long or incomplete.
 
 import { systemCode } from '../../base/errors.ts';
-import type { Journal } from '../../base/journal.ts';
+import type { Journal } from '../../base/journal/journal.ts';
 import type { Steps } from '../../base/steps.ts';
 import { openingCheckedJournal } from '../checked-journal.ts';
 import { ioError } from '../open-files.ts';
@@ -9,22 +9,21 @@ import { type Change, readChanges } from './changes.ts';
 import type { PrivateState } from './private-state.ts';
 import { snapshot } from './snapshot.ts';
 
-/** The journal is rewritten when it has grown by this part of its size, and by `growthBytes`. Appended lines take ten times as long to read for each file. */
-const growthPart = 0.25;
+/** Compact after growing by this fraction plus `growthBytes`. Appended lines replay ten times slower per file. */
+const growthFraction = 0.25;
 const growthBytes = 1 << 20;
-/** Usual bytes of a file with its name in a rewritten journal, and the further bytes of another object. */
-const usualBytes = { file: 60, other: 300 };
+/** Compacted size of a file with its name, and the extra for other objects. */
+const typicalBytes = { file: 60, other: 300 };
 
 export class StateJournal {
-  /** The state that the journal describes. */
   state: PrivateState;
-  /** The journal lacks changes that are in memory, such as those of a new base. It is rewritten by `catchUp`, or else before the next change. */
+  /** The journal is missing in-memory changes, e.g. from a rebase. It is rewritten by `catchUp` or before the next change. */
   isBehind = false;
   private readonly journal: Journal<readonly Change[]>;
-  /** Bytes that were appended since the last rewriting began; an estimate if an earlier process did that. */
+  /** Bytes appended since the last compaction started; estimated after a restart. */
   private grown: number;
   private rewriting: Promise<void> | undefined;
-  /** Another journal may already use the file, which must not be replaced any more. */
+  /** Prevents compaction, since another instance may already be using the file. */
   private isEnding = false;
 
   /** Opens the journal and applies all its changes to `state`. */
@@ -35,15 +34,15 @@ export class StateJournal {
   private constructor(journal: Journal<readonly Change[]>, state: PrivateState) {
     this.journal = journal;
     this.state = state;
-    this.grown = Math.max(0, journal.size - state.objects.size * usualBytes.file - state.objects.others.size * usualBytes.other);
-    this.journal.appendAll([]); // writes nothing, but makes the next sync call fdatasync(2): lines of an earlier process may not be on disk yet
+    this.grown = Math.max(0, journal.size - state.objects.size * typicalBytes.file - state.objects.others.size * typicalBytes.other);
+    this.journal.appendAll([]); // forces the next fdatasync(2), since an earlier process may have left unsynced lines
   }
 
   isInPlace(): boolean {
     return this.journal.isInPlace();
   }
 
-  /** Writes changes that are not in memory yet. Throws system errors; the changes are not in the journal then. */
+  /** Call before applying the changes. On a system error, throws without recording them. */
   append(changes: readonly Change[]): void {
     if (this.isBehind) this.compact();
     try {
@@ -54,14 +53,14 @@ export class StateJournal {
     }
   }
 
-  /** Writes changes that are made in any case. If the disk is full, they are in memory only. */
+  /** For changes that apply regardless. On a full disk they stay in memory only. */
   record(changes: readonly Change[]): void {
     if (this.isBehind) return;
     try {
       this.write(changes);
     } catch (error) {
       if (systemCode(error) === undefined) throw error;
-      this.fallBehind();
+      this.markBehind();
     }
   }
 
@@ -71,30 +70,30 @@ export class StateJournal {
     this.grown += this.journal.size - size;
   }
 
-  /** Notes that the state was changed or replaced without the journal. */
-  fallBehind(state = this.state): void {
+  /** Call when the state changes without being journaled. */
+  markBehind(state = this.state): void {
     this.state = state;
     this.isBehind = true;
     this.journal.stopCompacting();
   }
 
-  /** Writes the changes that the journal lacks, if the disk has room. */
+  /** Writes the missing changes, if there is free space. */
   async catchUp(): Promise<void> {
-    if (this.isBehind) await this.rewriting; // it was stopped, and ends in its next turn
+    if (this.isBehind) await this.rewriting; // already cancelled; ends at its next step
     if (this.isBehind) await this.rewrite();
   }
 
-  /** Begins to rewrite a journal that has become long, while the tree goes on. Must be called when all changes in the journal are in memory. */
-  shorten(): void {
-    if (this.grown > (this.journal.size - this.grown) * growthPart + growthBytes) void this.rewrite();
+  /** Starts background compaction. Call only when all journaled changes have been applied. */
+  compactIfLong(): void {
+    if (this.grown > (this.journal.size - this.grown) * growthFraction + growthBytes) void this.rewrite();
   }
 
-  /** Rewrites the journal in turns. If the disk refuses that, the old file stays, and `append` or `stable` throw if it lacks anything. */
+  /** Compacts incrementally. On a disk error the old file stays, and `append` or `stable` throw if it is incomplete. */
   private rewrite(): Promise<void> {
     if (this.isEnding) return Promise.resolve();
     if (this.rewriting === undefined) this.grown = 0;
     this.rewriting ??= this.journal
-      .compactInTurns(snapshot(this.state))
+      .compactIncrementally(snapshot(this.state))
       .then((isReplaced) => {
         if (isReplaced) this.isBehind = false;
       })
@@ -117,14 +116,14 @@ export class StateJournal {
     try {
       await this.journal.stable();
     } catch (error) {
-      // The kernel drops lines that it could not write. The whole state is in memory, so it is written to a new file.
+      // The kernel drops pages that it failed to write, so rewrite the journal from memory.
       await this.rewrite();
       if (this.isEnding) throw ioError(error);
       await this.journal.stable().catch(() => Promise.reject(ioError(error)));
     }
   }
 
-  /** Must be called before the first wait of whoever closes the journal. Changes can still be appended. */
+  /** Call before the first `await` when closing. Appending remains possible. */
   end(): void {
     this.isEnding = true;
     this.journal.stopCompacting();

@@ -1,41 +1,38 @@
-// Remembers which contents of a private tree are not used any more, and which may not change because a backup reads them.
+// Tracks a private tree's unused content files, and those frozen for a backup.
 
-/**
- * Files of unused contents are removed when the journal is on disk, because after a power failure before that, the old journal still uses them; and not while a
- * backup reads the tree as it was at an earlier moment.
- */
+/** Removal waits until the journal is synced, since the old journal would need the files after a power failure, and until any backup has finished. */
 export class UnusedContents {
   private free: number[] = [];
-  private kept: number[] = [];
-  /** Contents with smaller numbers belong to the moment that a backup reads; 0 if there is no backup. */
+  private held: number[] = [];
+  /** Lower content numbers belong to the running backup; 0 if there is none. */
   private heldBelow = 0;
 
-  /** Returns true if the content must stay as it is, because a backup reads it. */
+  /** Whether a backup has frozen this content. */
   isHeld(content: number): boolean {
     return content < this.heldBelow;
   }
 
-  /** Keeps all contents with numbers below `next` as they are, until `letGo`. */
+  /** Freezes all contents below `next` until `release`. */
   hold(next: number): void {
     this.heldBelow = next;
-    this.kept = this.kept.concat(this.take());
+    this.held = this.held.concat(this.take());
   }
 
-  letGo(): void {
+  release(): void {
     this.heldBelow = 0;
-    this.free = this.free.concat(this.kept);
-    this.kept = [];
+    this.free = this.free.concat(this.held);
+    this.held = [];
   }
 
   add(contents: readonly number[]): void {
-    for (const content of contents) (this.isHeld(content) ? this.kept : this.free).push(content);
+    for (const content of contents) (this.isHeld(content) ? this.held : this.free).push(content);
   }
 
   get hasFree(): boolean {
     return this.free.length > 0;
   }
 
-  /** Returns the contents that can be removed, and forgets them. */
+  /** Returns and clears the removable contents. */
   take(): readonly number[] {
     return this.free.splice(0);
   }

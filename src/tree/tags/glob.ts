@@ -1,6 +1,6 @@
 // Matches host names with `*` and `?`, as a shell does. For tags such as $$HOST=n*$$.
 
-/** Returns true if the pattern matches the text. The time grows only with the product of both lengths, so no pattern can make this slow. */
+/** Runs in O(pattern length * text length), with no exponential backtracking. */
 export function globMatches(pattern: string, text: string): boolean {
   let at = 0;
   let star = -1;
@@ -24,7 +24,6 @@ export function globMatches(pattern: string, text: string): boolean {
   return at === pattern.length;
 }
 
-/** Returns the number of characters of a pattern without `*` and `?`. */
-export function literals(pattern: string): number {
+export function countLiteralChars(pattern: string): number {
   return pattern.replace(/[*?]/g, '').length;
 }

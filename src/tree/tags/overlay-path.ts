@@ -1,21 +1,21 @@
-// Checks the path of an overlay file and its tag. A typing error in a tag would show a private file to all nodes.
+// Validates overlay paths and tags. A mistyped tag would expose a private file to all nodes.
 import { parseDirective, parseTaggedName } from './tags.ts';
 
-/** Longest name and path, in bytes: NAME_MAX and PATH_MAX of Linux (limits.h). NFS clients accept no longer ones. */
-const nameBytesMax = 255;
-const pathBytesMax = 4095;
+/** Linux's NAME_MAX and PATH_MAX (limits.h), which NFS clients enforce. */
+const maxNameBytes = 255;
+const maxPathBytes = 4095;
 
-/** Returns the end of a sentence that begins with the path and says what is wrong with it; undefined if the path is valid. */
-export function pathFault(path: string): string | undefined {
-  // The exact length is computed only for long paths: UTF-8 needs at most three bytes for each unit of a JavaScript string.
-  if (path.length > pathBytesMax / 3 && Buffer.byteLength(path) > pathBytesMax) return `is longer than ${pathBytesMax} bytes`;
+/** Returns the error text to follow the path in a message, or undefined if the path is valid. */
+export function overlayPathError(path: string): string | undefined {
+  // Measure only long paths: UTF-8 needs at most three bytes per UTF-16 code unit.
+  if (path.length > maxPathBytes / 3 && Buffer.byteLength(path) > maxPathBytes) return `is longer than ${maxPathBytes} bytes`;
   if (/\p{Cc}/u.test(path)) return 'has a control character or a line break in it';
   for (const part of path.split('/')) {
-    if (part === '' || part === '.' || part === '..') return 'is no path inside the root';
-    if (part.length > nameBytesMax / 3 && Buffer.byteLength(part) > nameBytesMax) return `has a name longer than ${nameBytesMax} bytes`;
+    if (part === '' || part === '.' || part === '..') return 'is not a path inside the root';
+    if (part.length > maxNameBytes / 3 && Buffer.byteLength(part) > maxNameBytes) return `has a name longer than ${maxNameBytes} bytes`;
     const tag = part.endsWith('$$') ? /\$\$[^$]*\$\$$/.exec(part)?.[0] : undefined;
     if (tag !== undefined && tag !== '$$$$' && parseTaggedName(part) === undefined && parseDirective(part) === undefined) {
-      return `ends in ${tag}, which is no tag: HOST, IP, MAC, GROUP, UID or GID with a value that can be one, or CLIENT`;
+      return `ends in ${tag}, which is not a tag: use HOST, IP, MAC, GROUP, UID or GID with a valid value, or CLIENT`;
     }
   }
   return undefined;

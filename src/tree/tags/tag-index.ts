@@ -1,4 +1,4 @@
-// An index of the names in one directory, which finds the version of a file that a client gets. docs/reference/tags.md
+// Indexes a directory's names to resolve each client's version of a file (docs/reference/tags.md).
 
 import { Versions } from './tagged-versions.ts';
 import { type Directive, isHiddenName, parseDirective, parseTaggedName, plainOf, type TagClient, versionName } from './tags.ts';
@@ -8,7 +8,7 @@ type Rules = { readonly [rule in Directive['rule']]: ReadonlySet<Directive['as']
 
 const noRules: Rules = { ALWAYS: new Set(), CREATE: new Set() };
 
-/** `Entry` is the value that the directory stores for a name. Names have one character a byte (latin1). */
+/** Maps names, which are byte strings (latin1), to entries. */
 export class TagIndex<Entry> {
   private readonly entries = new Map<string, Entry>();
   /** Tagged versions by plain name; undefined if no name is tagged, which is usual. */
@@ -18,7 +18,7 @@ export class TagIndex<Entry> {
   /** Number of names with a tag for a user or a group. */
   private userTags = 0;
 
-  /** Entries by stored name, tags included, in the order in which they were added. */
+  /** Entries by stored (tagged) name, in insertion order. */
   get raw(): ReadonlyMap<string, Entry> {
     return this.entries;
   }
@@ -68,11 +68,11 @@ export class TagIndex<Entry> {
     return true;
   }
 
-  private setRule({ plain, rule, as }: Directive, holds: boolean): void {
+  private setRule({ plain, rule, as }: Directive, isSet: boolean): void {
     this.rules ??= new Map();
     const before = this.rules.get(plain) ?? noRules;
     const values = new Set(before[rule]);
-    if (holds) values.add(as);
+    if (isSet) values.add(as);
     else values.delete(as);
     const after: Rules = { ...before, [rule]: values };
     if (after.ALWAYS.size + after.CREATE.size > 0) this.rules.set(plain, after);
@@ -80,11 +80,8 @@ export class TagIndex<Entry> {
     if (this.rules.size === 0) this.rules = undefined;
   }
 
-  /**
-   * Returns the kind of version that ALWAYS or CREATE demands; undefined if there is no such rule. A rule of the name goes before one of the directory, and
-   * IP before CLIENT, as in cluster.c of unfs3.
-   */
-  private ruled(plain: string, rule: Directive['rule']): Directive['as'] | undefined {
+  /** Returns the applicable ALWAYS or CREATE value, if any. File rules override directory rules, and IP overrides CLIENT, as in unfs3's cluster.c. */
+  private directiveFor(plain: string, rule: Directive['rule']): Directive['as'] | undefined {
     if (this.rules === undefined) return undefined;
     for (const about of [plain, '']) {
       const values = this.rules.get(about)?.[rule];
@@ -101,8 +98,8 @@ export class TagIndex<Entry> {
     if (!this.isTagged) return this.entries.has(name) ? name : undefined;
     const version = this.versions?.get(name)?.best(client);
     if (version !== undefined) return version;
-    if (!this.entries.has(name) || isHiddenName(name)) return undefined; // a name with a tag is a version of another client
-    return this.ruled(name, 'ALWAYS') === undefined ? name : undefined;
+    if (!this.entries.has(name) || isHiddenName(name)) return undefined; // tagged names are not directly accessible
+    return this.directiveFor(name, 'ALWAYS') === undefined ? name : undefined;
   }
 
   /** Returns the entry that `client` gets under a plain name. `name$$$$` always means the file without a tag. */
@@ -119,18 +116,14 @@ export class TagIndex<Entry> {
     return this.stored(plain, client) === stored ? plain : undefined;
   }
 
-  /**
-   * Returns the stored name under which `client` creates or replaces `name`: that of its version if it has one, else by the rules ALWAYS and CREATE, else
-   * the plain name. This can differ from `stored`: with CREATE, a client that sees the plain file gets a version of its own when it writes. Undefined for a
-   * name with a tag, which no client may create. The result may be too long for a file system.
-   */
+  /** Returns the stored name for a write: the client's existing version, else the one ALWAYS or CREATE selects, else the plain name. With CREATE this can differ from `stored`. Undefined for tagged names, which clients may not create. The result may exceed NAME_MAX. */
   nameToCreate(name: string, client: TagClient): string | undefined {
     const plain = plainOf(name);
     if (plain !== undefined) return isHiddenName(plain) ? undefined : plain;
     if (isHiddenName(name)) return undefined;
     const version = this.versions?.get(name)?.best(client);
     if (version !== undefined) return version;
-    const as = this.ruled(name, 'ALWAYS') ?? this.ruled(name, 'CREATE');
+    const as = this.directiveFor(name, 'ALWAYS') ?? this.directiveFor(name, 'CREATE');
     return as === undefined ? name : versionName(name, as, client);
   }
 

@@ -1,11 +1,11 @@
-// Finds the tagged version of a name that a client gets, in the order of tags.ts, without looking at all versions.
+// Finds a client's best tagged version of a name, by the precedence in tags.ts, without scanning all versions.
 import { ipv4Number, prefixMask } from '../../base/addresses.ts';
-import { matchesHost, type OrderRow, order, type Tag, type TagClient, vagueness } from './tags.ts';
+import { matchesHost, type PrecedenceRow, tagPrecedence, type Tag, type TagClient, globRank } from './tags.ts';
 
-/** The keys under which a client's versions can be found. They are made when they are first needed. */
+/** A client's lookup keys, built lazily. */
 class ClientKeys {
   private readonly client: TagClient;
-  private readonly made = new Map<KeyedRow, readonly string[]>();
+  private readonly cache = new Map<KeyedRow, readonly string[]>();
   readonly address: number;
   /** The client's names in lower case. */
   readonly names: Pick<TagClient, 'host' | 'fqdn'>;
@@ -17,24 +17,24 @@ class ClientKeys {
   }
 
   of(row: KeyedRow): readonly string[] {
-    const known = this.made.get(row) ?? this.words(row);
-    this.made.set(row, known);
+    const known = this.cache.get(row) ?? this.buildKeys(row);
+    this.cache.set(row, known);
     return known;
   }
 
-  private words(row: KeyedRow): readonly string[] {
+  private buildKeys(row: KeyedRow): readonly string[] {
     const { user, address, mac, otherMacs = [], groups } = this.client;
     switch (row) {
       case 'uid':
         return user === undefined ? [] : [`uid ${user.uid}`];
       case 'gid': {
-        const [primary, ...further] = user?.gids ?? [];
-        return (primary === undefined ? [] : [primary, ...further.sort((a, b) => a - b)]).map((gid) => `gid ${gid}`);
+        const [primary, ...supplementary] = user?.gids ?? [];
+        return (primary === undefined ? [] : [primary, ...supplementary.sort((a, b) => a - b)]).map((gid) => `gid ${gid}`);
       }
       case 'ip':
         return [`ip ${address}`];
       case 'mac':
-        return mac === undefined ? [] : [mac, ...otherMacs].map((card) => `mac ${card}`);
+        return mac === undefined ? [] : [mac, ...otherMacs].map((nicMac) => `mac ${nicMac}`);
       case 'fqdn':
         return [`host ${this.names.fqdn}`];
       case 'short':
@@ -47,8 +47,8 @@ class ClientKeys {
   }
 }
 
-/** The kinds of tags that fit a client by equal text, so that a map finds the version. Networks and patterns have to be compared with the client instead. */
-type KeyedRow = Exclude<OrderRow, 'network' | 'glob'>;
+/** Tag kinds that match exactly, by map lookup. Networks and globs need a comparison. */
+type KeyedRow = Exclude<PrecedenceRow, 'network' | 'glob'>;
 
 const keysOfClients = new WeakMap<TagClient, ClientKeys>();
 
@@ -60,7 +60,7 @@ function keysOf(client: TagClient): ClientKeys {
   return keys;
 }
 
-/** Returns the key under which a tag's version is stored. Tags with the same key fit the same clients equally well. */
+/** Tags with the same key match the same clients with the same rank. */
 function keyOf(tag: Tag): string {
   switch (tag.kind) {
     case 'uid':
@@ -96,7 +96,7 @@ export class Versions {
   private readonly kinds = new Set<Tag['kind']>();
   /** Prefix lengths of the networks in use, the longest first. */
   private prefixes: readonly number[] = [];
-  /** Patterns in use, the most exact first. */
+  /** Patterns in use, most specific first. */
   private globs: readonly string[] = [];
 
   get isEmpty(): boolean {
@@ -112,7 +112,7 @@ export class Versions {
     const names = this.byKey.get(key);
     this.byKey.set(key, names === undefined ? [name] : [...names, name].sort(byBytes));
     this.kinds.add(tag.kind);
-    this.arrange(tag);
+    this.reindex(tag);
   }
 
   remove(name: string, tag: Tag): void {
@@ -120,17 +120,17 @@ export class Versions {
     const names = this.byKey.get(key)?.filter((other) => other !== name) ?? [];
     if (names.length > 0) this.byKey.set(key, names);
     else this.byKey.delete(key);
-    this.arrange(tag);
+    this.reindex(tag);
   }
 
   /** Updates `prefixes` or `globs` after a tag of that kind was added or removed. */
-  private arrange({ kind }: Tag): void {
+  private reindex({ kind }: Tag): void {
     if (kind === 'network') {
       const lengths = [...this.byKey.keys()].filter((key) => key.startsWith('net ')).map((key) => Number(key.split(' ')[1]));
       this.prefixes = [...new Set(lengths)].sort((a, b) => b - a);
     } else if (kind === 'glob') {
       const patterns = [...this.byKey.keys()].filter((key) => key.startsWith('glob ')).map((key) => key.slice('glob '.length));
-      this.globs = patterns.sort((a, b) => vagueness(a) - vagueness(b) || byBytes(this.first(`glob ${a}`), this.first(`glob ${b}`)));
+      this.globs = patterns.sort((a, b) => globRank(a) - globRank(b) || byBytes(this.first(`glob ${a}`), this.first(`glob ${b}`)));
     }
   }
 
@@ -141,7 +141,7 @@ export class Versions {
   /** Returns the stored name of the version that `client` gets. Takes one look-up for each row, prefix length, group and pattern, not for each version. */
   best(client: TagClient): string | undefined {
     const keys = keysOf(client);
-    for (const { row } of order) {
+    for (const { row } of tagPrecedence) {
       if (!this.kinds.has(row === 'fqdn' || row === 'short' ? 'host' : row)) continue;
       const name = row === 'network' ? this.inNetworks(keys) : row === 'glob' ? this.byGlobs(keys) : this.firstOf(keys.of(row));
       if (name !== undefined) return name;

@@ -1,8 +1,8 @@
-// Reads tagged names, `file$$KEY=value$$`, and ranks how well a tag fits a client. After unfs3's tags(7).
+// Parses tagged names (`file$$KEY=value$$`) and ranks tags for a client. Based on unfs3's tags(7).
 import { type Cidr, type Ipv4, inNetwork, type Mac, networkAddress, parseCidr, parseIpv4, parseMac } from '../../base/addresses.ts';
-import { globMatches, literals } from './glob.ts';
+import { globMatches, countLiteralChars } from './glob.ts';
 
-/** A client with the names, addresses and groups that tags can name. */
+/** The client attributes that tags match. */
 export interface TagClient {
   readonly address: Ipv4;
   /** Short host name, `n1`. */
@@ -10,9 +10,9 @@ export interface TagClient {
   /** Full host name, `n1.farm.lan`; equal to `host` in a farm without a domain. */
   readonly fqdn: string;
   readonly mac: Mac | undefined;
-  /** The MAC addresses of the machine's other cards, by which its files may be named as well. */
+  /** The machine's other NICs, which MAC tags also match. */
   readonly otherMacs?: readonly Mac[] | undefined;
-  /** The node's profile, those that it inherits from, then its tags. The version for an earlier group goes before that for a later one. */
+  /** The node's profile, its ancestors, then its tags, in order of precedence. */
   readonly groups: readonly string[];
   /** The user of the request, if known. The primary group is the first of `gids`. */
   readonly user?: { readonly uid: number; readonly gids: readonly number[] };
@@ -37,11 +37,8 @@ interface TaggedName {
   readonly tag: Tag;
 }
 
-/**
- * The order in which versions of a name are tried, the best first. `fitOf` ranks by this table, tagged-versions.ts searches by it, and a test compares it
- * with docs/reference/tags.md. If two versions fit equally well, the name that is first in byte order wins.
- */
-export const order = [
+/** Highest precedence first; ties go to the first name in byte order. Used by `rankTag` and tagged-versions.ts, and tested against docs/reference/tags.md. */
+export const tagPrecedence = [
   { row: 'uid', tag: '$$UID=n$$', fits: 'the user id of the request is n' },
   { row: 'gid', tag: '$$GID=n$$', fits: 'the user is in group n; the primary group first, then by number' },
   { row: 'ip', tag: '$$IP=a.b.c.d$$', fits: 'the address of the client' },
@@ -54,13 +51,13 @@ export const order = [
   { row: 'client', tag: '$$CLIENT$$', fits: 'every client' },
 ] as const;
 
-export type OrderRow = (typeof order)[number]['row'];
+export type PrecedenceRow = (typeof tagPrecedence)[number]['row'];
 
-const rowNumber = Object.fromEntries(order.map(({ row }, index) => [row, index])) as Readonly<Record<OrderRow, number>>;
+const rowNumber = Object.fromEntries(tagPrecedence.map(({ row }, index) => [row, index])) as Readonly<Record<PrecedenceRow, number>>;
 
 /** Splits a tagged name. Returns undefined for a name without a known tag, which is an ordinary name. */
 export function parseTaggedName(name: string): TaggedName | undefined {
-  // No regular expression is used here, because this runs several times for each name.
+  // Hot path, so avoid regular expressions.
   const end = name.length - 2;
   if (end < 3 || !name.endsWith('$$')) return undefined;
   const start = name.lastIndexOf('$$', end - 2);
@@ -110,17 +107,17 @@ function parseAddress(value: string): Tag | undefined {
   return network === undefined ? undefined : { kind: 'network', network: { address: networkAddress(network), prefix: network.prefix } };
 }
 
-/** Rank of a tag that fits a client. The smaller row wins; in one row, the smaller `within`. */
-interface Fit {
+/** The lower `row` wins, then the lower `within`. */
+interface TagRank {
   readonly row: number;
   readonly within: number;
 }
 
-function at(row: OrderRow, within = 0): Fit {
+function at(row: PrecedenceRow, within = 0): TagRank {
   return { row: rowNumber[row], within };
 }
 
-function gidFit(gid: number, { user }: TagClient): Fit | undefined {
+function rankGid(gid: number, { user }: TagClient): TagRank | undefined {
   if (user === undefined || !user.gids.includes(gid)) return undefined;
   return at('gid', gid === user.gids[0] ? 0 : 1 + gid);
 }
@@ -130,13 +127,13 @@ export function matchesHost(pattern: string, { host, fqdn }: Pick<TagClient, 'ho
   return globMatches(pattern, host.toLowerCase()) || globMatches(pattern, fqdn.toLowerCase());
 }
 
-/** Returns the rank of a tag for a client; undefined if the tag does not fit the client. */
-export function fitOf(tag: Tag, client: TagClient): Fit | undefined {
+/** Returns undefined if the tag does not match the client. */
+export function rankTag(tag: Tag, client: TagClient): TagRank | undefined {
   switch (tag.kind) {
     case 'uid':
       return tag.uid === client.user?.uid ? at('uid') : undefined;
     case 'gid':
-      return gidFit(tag.gid, client);
+      return rankGid(tag.gid, client);
     case 'ip':
       return tag.address === client.address ? at('ip') : undefined;
     case 'mac':
@@ -148,18 +145,18 @@ export function fitOf(tag: Tag, client: TagClient): Fit | undefined {
     case 'group':
       return client.groups.includes(tag.group) ? at('group', client.groups.indexOf(tag.group)) : undefined;
     case 'glob':
-      return matchesHost(tag.pattern, client) ? at('glob', vagueness(tag.pattern)) : undefined;
+      return matchesHost(tag.pattern, client) ? at('glob', globRank(tag.pattern)) : undefined;
     case 'client':
       return at('client');
   }
 }
 
-/** Returns a rank for patterns: smaller for more fixed characters, then for fewer `*`. The factor is 256 because a name has at most 255 characters. */
-export function vagueness(pattern: string): number {
-  return (255 - literals(pattern)) * 256 + pattern.split('*').length - 1;
+/** Lower is more specific: more literal characters, then fewer `*`. Names have at most 255 characters, hence the factor. */
+export function globRank(pattern: string): number {
+  return (255 - countLiteralChars(pattern)) * 256 + pattern.split('*').length - 1;
 }
 
-/** A rule for finding and creating versions, given by a name: `file$$ALWAYS=IP$$` for one file, `$$CREATE=CLIENT$$` for a whole directory. */
+/** A rule encoded in a name: `file$$ALWAYS=IP$$` for one file, `$$CREATE=CLIENT$$` for a directory. */
 export interface Directive {
   /** The name that the rule is for; empty for all names of the directory. */
   readonly plain: string;

@@ -1,4 +1,4 @@
-// Tests when somebody counts as sitting at a node. Files stand for the input devices; test/machines/spreading.test.ts has a real one.
+// Tests detection of a console user. Files simulate input devices; test/machines/spreading.test.ts uses a real one.
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ function room(peopleFirst: string) {
     rmSync(devices, { recursive: true });
   });
   const event = (type: number) => appendFileSync(join(devices, 'event3'), Buffer.from([...Array(16).fill(0), type, ...Array(7).fill(0)]));
-  return { state, event, look: presence.look };
+  return { state, event, look: presence.poll };
 }
 
 test.each([
@@ -37,7 +37,7 @@ test.each([
   expect(look()).toBe(isSeated);
 });
 
-test('a new login counts, and the person has gone after the minutes of AWAYAFTER although still logged in', () => {
+test('a new login counts as presence, which expires after AWAYAFTER minutes even without logout', () => {
   const { state, look } = room('yes');
   state.people = [1000, 1001];
   expect([0, 1, 2].map((minutes) => Object.assign(state, { minutes }) && look())).toEqual([true, true, false]);
@@ -46,7 +46,7 @@ test('a new login counts, and the person has gone after the minutes of AWAYAFTER
 test.each([
   ['07:30-16:00', [false, true, false, false]],
   ['16:00-08:00', [true, false, true, true]],
-])('the hours %s hold at 7, 8, 16 and 23 o’clock as they say', (hours, expected) => {
+])('the hours %s are evaluated correctly at 7, 8, 16 and 23 o’clock', (hours, expected) => {
   const { state, event, look } = room(hours);
   event(1);
   expect([7, 8, 16, 23].map((hour) => Object.assign(state, { hour }) && look())).toEqual(expected);

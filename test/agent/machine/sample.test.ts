@@ -14,25 +14,25 @@ import {
   parseStat,
   parseUptime,
 } from '../../../src/agent/machine/proc.ts';
-import { hardware, type Look, measure, openSampler, runnable, uptime } from '../../../src/agent/machine/sample.ts';
+import { hardware, type ProcReading, measure, openSampler, runnable, uptime } from '../../../src/agent/machine/sample.ts';
 import { followSpeed } from '../../../src/agent/machine/speed.ts';
 import { measureSpeed, yardstickText } from '../../../src/agent/machine/yardstick.ts';
-import type { KeptState } from '../../../src/agent/settings/kept-state.ts';
+import type { PersistentState } from '../../../src/agent/settings/persistent-state.ts';
 import { defaultRoutesIn } from '../../../src/base/network/default-route.ts';
 import { noFlags } from '../../../src/cluster/entry.ts';
 import { VirtualTimers } from '../../support/virtual-timers.ts';
 
 describe('/proc', () => {
-  test('gives the processors and their time; a guest is part of user time, waiting for a disk is idle', () => {
+  test('gives CPU count and times; guest time counts as user, iowait as idle', () => {
     const text = 'cpu  100 5 50 800 40 3 2 7 60 0\ncpu0 50 2 25 400 20 1 1 3 30 0\ncpu1 50 3 25 400 20 2 1 4 30 0\nintr 5\nprocs_running 3\nprocs_blocked 0\n';
     expect(parseStat(text)).toEqual({ busy: 167, total: 1007, cpus: 2, running: 3 });
   });
 
-  test('gives the time that processes waited for a processor', () => {
+  test('gives the CPU wait time', () => {
     expect(parseSchedstat('version 15\ntimestamp 4\ncpu0 0 0 0 0 0 0 1000 2000 9\ndomain0 3 1 2\ncpu1 0 0 0 0 0 0 10 20 9\n')).toBeCloseTo(0.00202);
   });
 
-  test("gives the processor time that a cgroup got and waited for, and this process' cgroup", () => {
+  test('gives the CPU use and wait time of a cgroup, and the cgroup of this process', () => {
     expect(parseCpuTime('usage_usec 26201\nuser_usec 9000\n')).toBe(26.201);
     expect(parseStalled('some avg10=0.00 avg60=0.00 avg300=0.00 total=48051\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=7\n')).toBe(48.051);
     expect(parseStalled('')).toBe(0);
@@ -51,14 +51,14 @@ describe('/proc', () => {
     expect(parseHardware('')).toBe('unknown x 1');
   });
 
-  test('gives the bytes of the cards without the loopback, of whole disks without partitions, and the pressure', () => {
-    const cards = `Inter-|   Receive                                                |  Transmit
+  test('gives byte counts of NICs (without loopback) and whole disks, and the pressure', () => {
+    const nics = `Inter-|   Receive                                                |  Transmit
  face |bytes    packets errs drop fifo frame compressed multicast|bytes    packets errs drop fifo colls carrier compressed
     lo: 99999 1 0 0 0 0 0 0 99999 1 0 0 0 0 0 0
   eth0: 1000 7 0 0 0 0 0 0 300 3 0 0 0 0 0 0
 enp3s0:50 1 0 0 0 0 0 0 5 1 0 0 0 0 0 0
 `;
-    expect(parseNetwork(cards)).toEqual({ received: 1050, sent: 305 });
+    expect(parseNetwork(nics)).toEqual({ received: 1050, sent: 305 });
     const disks =
       '   8  0 sda 10 0 100 5 20 0 200 5 0 5 5\n   8  1 sda1 10 0 100 5 20 0 200 5 0 5 5\n 259 0 nvme0n1 1 0 2 0 1 0 4 0\n   7 0 loop0 1 0 9 9 1 0 9 9\n';
     expect(parseDisks(disks)).toEqual({ read: 102 * 512, written: 204 * 512 });
@@ -73,7 +73,7 @@ enp3s0:50 1 0 0 0 0 0 0 5 1 0 0 0 0 0 0
     expect(defaultRoutesIn('Iface\tDestination\n')).toEqual([]);
   });
 
-  test('that is not as Linux writes it is an error with what was there', () => {
+  test('in an unexpected format causes an error that quotes the content', () => {
     expect(() => parseStat('much')).toThrow('/proc/stat is not as Linux writes it: "much"');
     expect(() => parseMemory('MemTotal: 5 kB\n')).toThrow('/proc/meminfo');
   });
@@ -82,13 +82,13 @@ enp3s0:50 1 0 0 0 0 0 0 5 1 0 0 0 0 0 0
 describe('between two readings a second apart', () => {
   const memory = { total: 1000, free: 500, swapTotal: 0, swapFree: 0 };
   const nothing = { received: 0, sent: 0 };
-  const look = (at: number, more: Partial<Look>): Look => ({
+  const look = (at: number, more: Partial<ProcReading>): ProcReading => ({
     ...{ at, cpu: { busy: 0, total: 0, cpus: 2, running: 1 }, waited: 0, memory, network: nothing, disk: { read: 0, written: 0 } },
     ...{ pressure: { cpu: 1, memory: 2, io: 3 }, own: { used: 0, waited: 0 }, ...more },
   });
   const busy = (ticks: number) => ({ busy: ticks, total: 200, cpus: 2, running: 4 });
 
-  test.each<[string, Partial<Look>, number]>([
+  test.each<[string, Partial<ProcReading>, number]>([
     ['nobody ran', {}, 0],
     ['one process ran all the time', { cpu: busy(100) }, 1],
     ['two ran and three waited', { cpu: busy(200), waited: 3000 }, 5],
@@ -98,7 +98,7 @@ describe('between two readings a second apart', () => {
     expect(runnable(look(0, {}), look(1000, more))).toBe(wanted);
   });
 
-  test('rates are bytes a second, and a counter that begins anew is no rate', () => {
+  test('rates are in bytes per second, and a counter reset yields no rate', () => {
     const before = look(0, { network: { received: 500, sent: 9000 } });
     const now = look(2000, { cpu: busy(50), network: { received: 2500, sent: 10 }, disk: { read: 1024, written: 512 } });
     expect(measure(before, now, 1, 5000)).toEqual({
@@ -120,12 +120,12 @@ test('the values of this machine agree with those of Node.js', () => {
 });
 
 describe('the speed', () => {
-  const none: KeptState = { incarnation: 1, speed: undefined, flags: noFlags, gateways: 0, discoveredId: undefined };
+  const none: PersistentState = { incarnation: 1, speed: undefined, flags: noFlags, gateways: 0, discoveredId: undefined };
 
-  async function speeds(measured: number[], kept: KeptState['speed']): Promise<readonly (number | undefined)[]> {
-    let state: KeptState = { ...none, speed: kept };
+  async function speeds(measured: number[], kept: PersistentState['speed']): Promise<readonly (number | undefined)[]> {
+    let state: PersistentState = { ...none, speed: kept };
     const timers = new VirtualTimers();
-    const set = (change: Partial<KeptState>): void => {
+    const set = (change: Partial<PersistentState>): void => {
       state = { ...state, ...change };
     };
     const end = followSpeed({
@@ -157,7 +157,7 @@ describe('the speed', () => {
   });
 });
 
-test('the yardstick is the same text everywhere, and says that this machine has a speed', () => {
+test('the yardstick source is fixed, and yields a speed on this machine', () => {
   const text = yardstickText();
   expect(text).toHaveLength(65_536);
   expect(text.subarray(0, 40).toString()).toMatch(/^[a-z]+\d+ [a-z]+\d+ /);

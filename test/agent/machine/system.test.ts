@@ -1,13 +1,13 @@
-// What the agent learns from systemctl: the state of the boot, and the units that have failed. A stand-in speaks for systemctl.
+// Tests reading the boot state and failed units from a fake systemctl.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { openrcState, type SystemState, unitsIn, watchSystem } from '../../../src/agent/machine/system.ts';
+import { openrcState, type SystemState, parseUnitNames, watchSystem } from '../../../src/agent/machine/system.ts';
 import { top } from '../../reference/logged.ts';
-import { standIn } from '../../support/on-path.ts';
+import { fakeProgram } from '../../support/on-path.ts';
 
-test('names are the first words of lines, without what is no name of a unit, the first 16', () => {
+test('the first 16 valid unit names are taken from the first column', () => {
   const lines = [
     'home.mount loaded failed failed /home',
     '  srv-a\\x2db.mount loaded failed failed /srv/a-b',
@@ -15,12 +15,12 @@ test('names are the first words of lines, without what is no name of a unit, the
     '',
     'a b',
   ];
-  expect(unitsIn(lines.join('\n'))).toEqual(['a', 'home.mount', 'srv-a\\x2db.mount']);
-  expect(unitsIn(Array.from({ length: 40 }, (_, at) => `u${at + 10}.service loaded`).join('\n'))).toHaveLength(16);
+  expect(parseUnitNames(lines.join('\n'))).toEqual(['a', 'home.mount', 'srv-a\\x2db.mount']);
+  expect(parseUnitNames(Array.from({ length: 40 }, (_, at) => `u${at + 10}.service loaded`).join('\n'))).toHaveLength(16);
 });
 
-test('a degraded system is told with its failed units, which a running one is not asked for', async () => {
-  const systemctl = standIn(
+test('failed units are queried and reported only for a degraded system', async () => {
+  const systemctl = fakeProgram(
     'systemctl',
     `if (args[0] === 'list-units') console.log('home.mount loaded failed failed /home');
      else console.log(args.includes('--wait') ? 'degraded' : require('node:fs').readFileSync(require('node:path').join(__dirname, 'word'), 'utf8'));`,
@@ -43,7 +43,7 @@ test('a degraded system is told with its failed units, which a running one is no
   }
 });
 
-test('the serial console may come as late as it likes', () => {
+test('the serial console may appear arbitrarily late', () => {
   const text = readFileSync(join(top, 'templates/root/etc/systemd/system/dev-ttyS0.device.d/farm.conf'), 'utf8');
   expect(text).toMatch(/^\[Unit\]\nJobRunningTimeoutSec=infinity$/m);
 });

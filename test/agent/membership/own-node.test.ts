@@ -2,7 +2,7 @@
 // The tests use the loopback interface, which every machine has.
 import { networkInterfaces } from 'node:os';
 import { describe, expect, test } from 'vitest';
-import { identify, localNetworks } from '../../../src/agent/membership/own-node.ts';
+import { identifySelf, localNetworks } from '../../../src/agent/membership/own-node.ts';
 import { readSettings } from '../../../src/agent/settings/settings.ts';
 import { ipv4, parseIpv4 } from '../../../src/base/addresses.ts';
 import { parseMap } from '../../../src/cluster/map/map.ts';
@@ -19,32 +19,32 @@ function map(text: string) {
 
 describe('this machine', () => {
   test('is the node of the interface that --interface names', () => {
-    expect(identify(map('4 127.0.0.1 1'), readSettings([...none, '--interface', 'lo']), 'map')).toEqual({ id: 4, address: '127.0.0.1' });
+    expect(identifySelf(map('4 127.0.0.1 1'), readSettings([...none, '--interface', 'lo']), 'map')).toEqual({ id: 4, address: '127.0.0.1' });
   });
 
   test('has no node on an interface without an address', () => {
-    expect(() => identify(map('4 127.0.0.1 1'), readSettings([...none, '--interface', 'eth77']), 'map')).toThrow(
+    expect(() => identifySelf(map('4 127.0.0.1 1'), readSettings([...none, '--interface', 'eth77']), 'map')).toThrow(
       expect.objectContaining({ code: 'interface.absent', message: 'the interface eth77 has no IPv4 address' }),
     );
   });
 
   test('is the node of --address, even if the machine does not have that address', () => {
-    expect(identify(map('4 192.0.2.4 1'), readSettings([...none, '--address', '192.0.2.4']), 'map')).toEqual({ id: 4, address: '192.0.2.4' });
+    expect(identifySelf(map('4 192.0.2.4 1'), readSettings([...none, '--address', '192.0.2.4']), 'map')).toEqual({ id: 4, address: '192.0.2.4' });
   });
 
-  test('speaks from an alias where the main address of its node is on another machine', () => {
-    expect(identify(map('4 192.0.2.4 1\n4 127.0.0.1 ALIAS'), readSettings([...none, '--interface', 'lo']), 'map')).toEqual({ id: 4, address: '127.0.0.1' });
+  test('sends from an alias if the main address of its node is on another machine', () => {
+    expect(identifySelf(map('4 192.0.2.4 1\n4 127.0.0.1 ALIAS'), readSettings([...none, '--interface', 'lo']), 'map')).toEqual({ id: 4, address: '127.0.0.1' });
   });
 
   test('is the node that its boot has named if the map has it, or else that of any of its addresses', () => {
     const settings = { ...readSettings(none), booted: { interface: 'eth77', address: ipv4('127.0.0.1') } };
-    expect(identify(map('4 127.0.0.1 1'), settings, 'map')).toEqual({ id: 4, address: '127.0.0.1' });
+    expect(identifySelf(map('4 127.0.0.1 1'), settings, 'map')).toEqual({ id: 4, address: '127.0.0.1' });
     const renamed = { ...settings, booted: { interface: 'lo', address: parseIpv4('192.0.2.9') } };
-    expect(identify(map('4 127.0.0.1 1'), renamed, 'map')).toEqual({ id: 4, address: '127.0.0.1' });
+    expect(identifySelf(map('4 127.0.0.1 1'), renamed, 'map')).toEqual({ id: 4, address: '127.0.0.1' });
   });
 
   test.skipIf(outside === undefined)('is found by its network address if nothing was configured', () => {
-    expect(identify(map(`9 ${outside} 1`), readSettings(none), 'map')).toEqual({ id: 9, address: outside });
+    expect(identifySelf(map(`9 ${outside} 1`), readSettings(none), 'map')).toEqual({ id: 9, address: outside });
   });
 
   test('is in the network of its loopback interface', () => {

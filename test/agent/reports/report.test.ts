@@ -43,7 +43,7 @@ describe('a reporter', () => {
     ...{ counts: { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 }, members: [], seen: [], version: '0.1.0' },
   };
 
-  test('logs the first answer that is no success, and the end of the failures', async () => {
+  test('logs the first failure and the recovery', async () => {
     const events: string[] = [];
     let bad = 3;
     let done: () => void = () => {};
@@ -67,12 +67,12 @@ describe('a reporter', () => {
       },
     });
     await resumed;
-    await reporter.farewell(500);
+    await reporter.sendFinal(500);
     expect(events).toEqual(['report.failed the server answered 503', 'report.resumed 3']);
     server.close();
   });
 
-  test('waits for the answer to its farewell no longer than it is allowed to', async () => {
+  test('waits a limited time for the response to its final report', async () => {
     const server = createServer(() => {}).listen(0, '127.0.0.1');
     await once(server, 'listening');
     const events: string[] = [];
@@ -86,7 +86,7 @@ describe('a reporter', () => {
       log,
     });
     await once(server, 'request');
-    await reporter.farewell(100);
+    await reporter.sendFinal(100);
     expect(events).toEqual(['no answer within 100 ms']);
     server.closeAllConnections();
     server.close();

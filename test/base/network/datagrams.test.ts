@@ -15,7 +15,7 @@ test('a datagram goes from one socket to another', async () => {
   b.close();
 });
 
-test('a taken port is named with the way to find who has it', async () => {
+test('a port in use is reported with a hint for finding its owner', async () => {
   const holder = await openUdp({ address: loopback, port: 0 });
   const { port } = holder.address();
   await expect(openUdp({ address: loopback, port })).rejects.toMatchObject({
@@ -26,7 +26,7 @@ test('a taken port is named with the way to find who has it', async () => {
   holder.close();
 });
 
-test('an address of another machine is named', async () => {
+test('a non-local address is reported', async () => {
   await expect(openUdp({ address: ipv4('192.0.2.1'), port: 0 })).rejects.toMatchObject({ code: 'address.absent' });
 });
 
@@ -41,7 +41,7 @@ test('broadcasts are refused by the kernel unless they were asked for', async ()
   socket.close();
 });
 
-test('a socket tied to loopback hears loopback', async () => {
+test('a socket bound to loopback receives from loopback', async () => {
   const socket = await openUdp({ address: ipv4('0.0.0.0'), port: 0, interface: 'lo', broadcast: true });
   const heard = once(socket, 'message');
   socket.send('hello', socket.address().port, '127.0.0.1');

@@ -3,9 +3,9 @@ import { endianness } from 'node:os';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ipv4, ipv4Any } from '../../../src/base/addresses.ts';
-import { boundSockets, keepPassed, passedSockets, takePassed, untakenSockets } from '../../../src/base/network/passed-sockets.ts';
+import { boundSockets, registerPassedSockets, passedSockets, claimPassedSocket, unclaimedSockets } from '../../../src/base/network/passed-sockets.ts';
 
-afterEach(() => keepPassed([]));
+afterEach(() => registerPassedSockets([]));
 
 const head = '  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops\n';
 const row = (local: string, inode: number): string =>
@@ -64,16 +64,16 @@ describe('a passed socket', () => {
     [{ transport: 'tcp', address: ipv4('10.11.0.1'), port: 80, interface: undefined } as const, 4],
     [{ transport: 'udp', address: ipv4('10.11.0.1'), port: 80 } as const, undefined],
     [{ transport: 'tcp', address: ipv4('10.11.0.2'), port: 80 } as const, undefined],
-  ])('is taken only for exactly its own place: %j', (place, descriptor) => {
-    keepPassed([dhcp, http]);
-    expect(takePassed(place)).toBe(descriptor);
+  ])('is used only for an exactly matching endpoint: %j', (place, descriptor) => {
+    registerPassedSockets([dhcp, http]);
+    expect(claimPassedSocket(place)).toBe(descriptor);
   });
 
   it('can be taken once; the sockets that are left are listed', () => {
-    keepPassed([dhcp, http]);
-    expect(untakenSockets()).toEqual(['udp 0.0.0.0:67 on eth1', 'tcp 10.11.0.1:80']);
-    takePassed(http);
-    expect(takePassed(http)).toBeUndefined();
-    expect(untakenSockets()).toEqual(['udp 0.0.0.0:67 on eth1']);
+    registerPassedSockets([dhcp, http]);
+    expect(unclaimedSockets()).toEqual(['udp 0.0.0.0:67 on eth1', 'tcp 10.11.0.1:80']);
+    claimPassedSocket(http);
+    expect(claimPassedSocket(http)).toBeUndefined();
+    expect(unclaimedSockets()).toEqual(['udp 0.0.0.0:67 on eth1']);
   });
 });

@@ -1,11 +1,11 @@
-// Tests questions for addresses: the bytes of ARP, and the timing with a virtual clock.
+// Tests address probes: ARP encoding, and timing with a virtual clock.
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { ipv4, mac } from '../../../src/base/addresses.ts';
 import { arpProbe, arpSender } from '../../../src/base/network/arp.ts';
-import { Askings, type ProbeVerdict } from '../../../src/base/network/probe.ts';
+import { PendingProbes, type ProbeVerdict } from '../../../src/base/network/probe.ts';
 
 describe('ARP', () => {
-  it('probes without an own IP address, to all (RFC 5227 2.1.1)', () => {
+  it('broadcasts probes without a sender IP address (RFC 5227 2.1.1)', () => {
     expect(arpProbe(mac('02:00:0a:0b:00:01'), ipv4('10.11.0.7')).toString('hex')).toBe(
       'ffffffffffff02000a0b00010806' + '0001080006040001' + '02000a0b0001' + '00000000' + '000000000000' + '0a0b0007',
     );
@@ -28,7 +28,7 @@ describe('ARP', () => {
   });
 });
 
-describe('a question on the wire', () => {
+describe('a probe', () => {
   beforeEach(() => {
     vi.useFakeTimers();
   });
@@ -38,18 +38,18 @@ describe('a question on the wire', () => {
   const address = ipv4('10.11.0.7');
 
   /** Asks for one address; `sent` grows with every datagram. */
-  function asked(send: () => boolean = () => true): { readonly askings: Askings; readonly sent: string[]; readonly verdicts: ProbeVerdict[] } {
+  function asked(send: () => boolean = () => true): { readonly askings: PendingProbes; readonly sent: string[]; readonly verdicts: ProbeVerdict[] } {
     const sent: string[] = [];
     const verdicts: ProbeVerdict[] = [];
-    const askings = new Askings((to) => {
+    const askings = new PendingProbes((to) => {
       sent.push(to);
       return send();
     });
-    void askings.ask(address).then((verdict) => verdicts.push(verdict));
+    void askings.probe(address).then((verdict) => verdicts.push(verdict));
     return { askings, sent, verdicts };
   }
 
-  it('is sent twice, and answered by nobody after half a second', async () => {
+  it('is sent twice and times out after half a second', async () => {
     const { sent, verdicts } = asked();
     await vi.advanceTimersByTimeAsync(249);
     expect(sent).toHaveLength(1);
@@ -59,9 +59,9 @@ describe('a question on the wire', () => {
     expect(verdicts).toEqual([{ kind: 'silent' }]);
   });
 
-  it('ends with an answer for everybody who asked', async () => {
+  it('delivers a reply to all callers', async () => {
     const { askings, sent, verdicts } = asked();
-    const second = askings.ask(address);
+    const second = askings.probe(address);
     askings.settle(ipv4('10.11.0.8'), { kind: 'answered' });
     askings.settle(address, { kind: 'answered' });
     await vi.advanceTimersByTimeAsync(1000);

@@ -1,8 +1,8 @@
-// Tests whose request it is when nginx passes requests on, and that only the right secret is believed.
+// Tests client identification behind nginx, which is trusted only with the right secret.
 import { afterEach, expect, it } from 'vitest';
 import { originOf, proxySecret } from '../../../src/boot/http/forwarded.ts';
 import type { HttpRequest } from '../../../src/boot/http/server.ts';
-import { head, startWorld, type World } from './world.ts';
+import { head, startEnvironment, type Environment } from './fixture.ts';
 
 const secret = proxySecret(Buffer.alloc(32, 7));
 const said = { 'x-farm-proxy': secret, 'x-forwarded-for': '10.11.0.7' };
@@ -19,29 +19,29 @@ it.each([
   ['a proxy that says nothing', '127.0.0.1', { 'x-farm-proxy': secret }, secret, { kind: 'unnamed' }],
   ['a node', '10.11.0.7', {}, secret, { kind: 'peer', client: '10.11.0.7' }],
   ['a unix socket', undefined, said, secret, { kind: 'peer', client: undefined }],
-] as const)('the origin of a request is told for %s', (_, peer, headers, known, asker) => {
-  expect(originOf(peer, headers, known)).toEqual(asker);
+] as const)('the origin of a request is determined for %s', (_, peer, headers, known, client) => {
+  expect(originOf(peer, headers, known)).toEqual(client);
 });
 
-it('the secret of the proxy does not tell the key of the farm', () => {
+it('the proxy secret does not reveal the farm key', () => {
   expect(secret).toMatch(/^[0-9a-f]{64}$/);
   expect(secret).not.toBe(proxySecret(Buffer.alloc(32, 8)));
 });
 
-let world: World | undefined;
-afterEach(() => world?.close());
+let environment: Environment | undefined;
+afterEach(() => environment?.close());
 
-it('what a proxy forwards is logged and answered as asked by the node, and never as by a process of this machine', async () => {
+it('a forwarded request is logged and served as the node’s, never as a local one', async () => {
   const seen: HttpRequest[] = [];
   const routes = async (request: HttpRequest) => {
     seen.push(request);
     return { kind: 'text', text: '' } as const;
   };
-  world = await startWorld({ proxySecret: secret, routes, limits: { connectionsPerClient: 1 } });
-  await world.raw(head('GET', '/', { 'X-Farm-Proxy': secret, 'X-Forwarded-For': '10.11.0.7' }));
-  expect(await world.logged('http.done')).toMatchObject({ client: '10.11.0.7' });
-  await world.raw(head('GET', '/', { 'X-Forwarded-For': '10.11.0.7' }));
+  environment = await startEnvironment({ proxySecret: secret, routes, limits: { connectionsPerClient: 1 } });
+  await environment.raw(head('GET', '/', { 'X-Farm-Proxy': secret, 'X-Forwarded-For': '10.11.0.7' }));
+  expect(await environment.logged('http.done')).toMatchObject({ client: '10.11.0.7' });
+  await environment.raw(head('GET', '/', { 'X-Forwarded-For': '10.11.0.7' }));
   expect(seen.map(({ client }) => client)).toEqual(['10.11.0.7', '127.0.0.1']);
-  expect(await world.raw(head('GET', '/', { 'X-Farm-Proxy': secret, 'X-Forwarded-For': 'unix:' }))).toMatch(/^HTTP\/1.1 400 /);
+  expect(await environment.raw(head('GET', '/', { 'X-Farm-Proxy': secret, 'X-Forwarded-For': 'unix:' }))).toMatch(/^HTTP\/1.1 400 /);
   expect(seen.length).toBe(2);
 });

@@ -7,14 +7,14 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { assertInTime } from '../../support/fuzz.ts';
-import { head, startWorld, type World } from './world.ts';
+import { head, startEnvironment, type Environment } from './fixture.ts';
 
 const place = mkdtempSync(join(tmpdir(), 'farm-hostile-'));
 writeFileSync(join(place, 'big'), Buffer.alloc(30_000_000));
-let world: World | undefined;
+let environment: Environment | undefined;
 afterEach(async () => {
-  await world?.close();
-  world = undefined;
+  await environment?.close();
+  environment = undefined;
 });
 afterAll(() => rmSync(place, { recursive: true }));
 
@@ -22,13 +22,13 @@ const files = async ({ path }: { readonly path: string }) => ({ kind: 'file', di
 
 describe('a client that keeps its connection', () => {
   it('and sends nothing is cut off', async () => {
-    world = await startWorld({ limits: { head: 100 } });
-    expect(await world.raw('')).toContain(' 408 ');
+    environment = await startEnvironment({ limits: { head: 100 } });
+    expect(await environment.raw('')).toContain(' 408 ');
   });
 
   it('and sends an endless head, a byte at a time, is cut off (Slowloris)', async () => {
-    world = await startWorld({ limits: { head: 150 } });
-    const socket = connect(world.port, '127.0.0.1');
+    environment = await startEnvironment({ limits: { head: 150 } });
+    const socket = connect(environment.port, '127.0.0.1');
     let got = '';
     socket.on('data', (piece) => {
       got += piece;
@@ -42,46 +42,46 @@ describe('a client that keeps its connection', () => {
   });
 
   it('after its request is cut off', async () => {
-    world = await startWorld({ limits: { keepAlive: 50 } });
-    expect(await world.raw('GET / HTTP/1.1\r\nHost: x\r\n\r\n')).toMatch(/^HTTP\/1.1 404 /);
+    environment = await startEnvironment({ limits: { keepAlive: 50 } });
+    expect(await environment.raw('GET / HTTP/1.1\r\nHost: x\r\n\r\n')).toMatch(/^HTTP\/1.1 404 /);
   });
 
   it('and does not read its answer is cut off', async () => {
-    world = await startWorld({ routes: files });
-    const socket = connect({ port: world.port, host: '127.0.0.1', allowHalfOpen: true });
+    environment = await startEnvironment({ routes: files });
+    const socket = connect({ port: environment.port, host: '127.0.0.1', allowHalfOpen: true });
     socket.on('error', () => {});
     socket.end(head('GET', '/big'));
-    expect(await world.logged('http.done')).toMatchObject({ aborted: true });
+    expect(await environment.logged('http.done')).toMatchObject({ aborted: true });
     socket.destroy();
   });
 });
 
 describe('a pipeline', () => {
   it('of requests for large files opens one file at a time', async () => {
-    world = await startWorld({ routes: files });
+    environment = await startEnvironment({ routes: files });
     const openFiles = () => readdirSync('/proc/self/fd').length;
     const before = openFiles();
-    const socket = connect(world.port, '127.0.0.1');
+    const socket = connect(environment.port, '127.0.0.1');
     socket.on('error', () => {});
     socket.write(head('GET', '/big').replace('close', 'keep-alive').repeat(20));
     await once(socket, 'readable');
     const open = openFiles() - before;
     socket.destroy();
-    expect(await world.logged('http.done')).toMatchObject({ aborted: true });
+    expect(await environment.logged('http.done')).toMatchObject({ aborted: true });
     expect(open).toBeLessThan(15);
-    expect(world.events.filter(({ event }) => event === 'http.done').length).toBe(1);
+    expect(environment.events.filter(({ event }) => event === 'http.done').length).toBe(1);
   });
 
   it('behind a refused upload is not answered, because the connection closes', async () => {
     const asked: string[] = [];
-    world = await startWorld({
+    environment = await startEnvironment({
       routes: async ({ path }) => {
         asked.push(path);
         return files({ path });
       },
     });
-    const got = await world.raw(`${head('PUT', '/x', { 'Content-Length': 0 }).replace('close', 'keep-alive')}${head('GET', '/big')}`);
-    await world.logged('http.done');
+    const got = await environment.raw(`${head('PUT', '/x', { 'Content-Length': 0 }).replace('close', 'keep-alive')}${head('GET', '/big')}`);
+    await environment.logged('http.done');
     await new Promise((resolve) => setImmediate(resolve));
     expect(got).toMatch(/^HTTP\/1.1 403 /);
     expect(asked).toEqual([]);
@@ -89,50 +89,50 @@ describe('a pipeline', () => {
 
   it('without end is cut off', async () => {
     let asked = 0;
-    world = await startWorld({
+    environment = await startEnvironment({
       routes: async () => {
         asked += 1;
         await new Promise((resolve) => setImmediate(resolve));
         return { kind: 'text', text: '' };
       },
     });
-    await world.raw('GET / HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(3000));
+    await environment.raw('GET / HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(3000));
     expect(asked).toBeLessThan(100);
-    expect(await world.raw(head('GET', '/'))).toMatch(/^HTTP\/1.1 200 /);
+    expect(await environment.raw(head('GET', '/'))).toMatch(/^HTTP\/1.1 200 /);
   });
 
   it('keeps a body apart from the request behind it', async () => {
-    world = await startWorld({ routes: async ({ method, path, body }) => ({ kind: 'text', text: `${method} ${path} ${body ?? ''}\n` }) });
+    environment = await startEnvironment({ routes: async ({ method, path, body }) => ({ kind: 'text', text: `${method} ${path} ${body ?? ''}\n` }) });
     const post = 'POST /a HTTP/1.1\r\nHost: x\r\nContent-Length: 27\r\n\r\nGET /evil HTTP/1.1\r\nHost: x\r\n'.slice(0, -1);
-    const got = await world.raw(`${post.slice(0, post.indexOf('GET'))}${'GET /evil HTTP/1.1\r\nHost: x\r\n'.slice(0, 27)}${head('GET', '/b')}`);
+    const got = await environment.raw(`${post.slice(0, post.indexOf('GET'))}${'GET /evil HTTP/1.1\r\nHost: x\r\n'.slice(0, 27)}${head('GET', '/b')}`);
     expect(got.match(/^(GET|POST) \/.*$/gm)?.map((line) => line.slice(0, 8).trim())).toEqual(['POST /a', 'GET /b']);
   });
 });
 
-describe('strangers', () => {
-  it('have a budget of lines in the log, and nodes have none', async () => {
+describe('unknown machines', () => {
+  it('are rate-limited in the log, unlike nodes', async () => {
     let isNode = false;
     const now = Date.now();
-    world = await startWorld({ clock: { now: () => now }, isNode: () => isNode });
+    environment = await startEnvironment({ clock: { now: () => now }, isNode: () => isNode });
     const many = async () => {
-      for (let round = 0; round < 10; round += 1) await world?.raw(`${'GET /x HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(19)}${head('GET', '/y')}`);
+      for (let round = 0; round < 10; round += 1) await environment?.raw(`${'GET /x HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(19)}${head('GET', '/y')}`);
     };
     await many();
-    const strange = world.events.length;
+    const strange = environment.events.length;
     expect(strange).toBeGreaterThan(0);
     expect(strange).toBeLessThanOrEqual(100);
     isNode = true;
     await many();
-    expect(world.events.length - strange).toBe(200);
+    expect(environment.events.length - strange).toBe(200);
   });
 });
 
 it('no request stops the server: each is answered or its connection closed', async () => {
-  world = await startWorld({
+  environment = await startEnvironment({
     routes: async ({ path, query, body }) => (path === '/big' ? files({ path }) : { kind: 'json', value: [path, query.size, body?.length] }),
     limits: { head: 100, request: 100, keepAlive: 20 },
   });
-  const { raw } = world;
+  const { raw } = environment;
   const seeds = [
     head('GET', '/a?b=c', { Range: 'bytes=1-2', 'If-None-Match': '"a"' }),
     `${head('POST', '/report', { 'Content-Length': 5 })}hello`,
@@ -159,6 +159,6 @@ it('no request stops the server: each is answered or its connection closed', asy
       expect(got === '' || /^HTTP\/1\.1 [1-5]\d\d /.test(got)).toBe(true);
     }),
   );
-  expect(world.events.filter(({ event }) => event === 'http.failed')).toEqual([]);
+  expect(environment.events.filter(({ event }) => event === 'http.failed')).toEqual([]);
   expect(await raw(head('GET', '/fine'))).toMatch(/^HTTP\/1\.1 200 /);
 });

@@ -29,7 +29,7 @@ describe('a request target', () => {
     expect(requestTarget(url)?.path).toBe(path);
   });
 
-  it.each([['*'], [''], ['boot'], ['/..'], ['/a/../../etc'], ['/%2e%2e/etc'], ['/a%00b'], ['/%ff'], ['ftp://x/y']])('%j is none', (url) => {
+  it.each([['*'], [''], ['boot'], ['/..'], ['/a/../../etc'], ['/%2e%2e/etc'], ['/a%00b'], ['/%ff'], ['ftp://x/y']])('%j is invalid', (url) => {
     expect(requestTarget(url)).toBeUndefined();
   });
 

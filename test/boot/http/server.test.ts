@@ -103,7 +103,7 @@ async function raw(text: string): Promise<string> {
 }
 
 describe('a file over HTTP', () => {
-  it('comes whole, with its length, type, tag and date, and not chunked', async () => {
+  it('is sent with length, type, ETag and date, and not chunked', async () => {
     await serve(files);
     const { status, headers, body } = await ask('/big.bin');
     expect(status).toBe(200);
@@ -132,20 +132,20 @@ describe('a file over HTTP', () => {
     expect(await logged('http.done')).toMatchObject({ method: 'HEAD', bytes: 0, aborted: undefined });
   });
 
-  it('comes in part', async () => {
+  it('supports ranges', async () => {
     await serve(files);
     const { status, headers, body } = await ask('/big.bin', { headers: { Range: 'bytes=1000000-2000000' } });
     expect([status, headers['content-range'], headers['content-length']]).toEqual([206, `bytes 1000000-2000000/${big.length}`, '1000001']);
     expect(body.equals(big.subarray(1_000_000, 2_000_001))).toBe(true);
   });
 
-  it('does not come for a range behind its end', async () => {
+  it('is not sent for a range past its end', async () => {
     await serve(files);
     const { status, headers } = await ask('/big.bin', { headers: { Range: `bytes=${big.length}-` } });
     expect([status, headers['content-range']]).toEqual([416, `bytes */${big.length}`]);
   });
 
-  it('does not come again to whoever has it', async () => {
+  it('is not resent to a client that has cached it', async () => {
     await serve(files);
     const etag = (await ask('/big.bin')).headers.etag!;
     const { status, body } = await ask('/big.bin', { headers: { 'If-None-Match': etag } });
@@ -190,7 +190,7 @@ describe('a file over HTTP', () => {
   });
 });
 
-describe('an answer over HTTP', () => {
+describe('an HTTP response', () => {
   it.each([
     ['text', { kind: 'text', text: '#!ipxe\n' }, 200, 'text/plain; charset=utf-8', '#!ipxe\n'],
     ['text with a type and a status', { kind: 'text', text: '<p>', type: 'text/html', status: 503 }, 503, 'text/html', '<p>'],
@@ -217,7 +217,7 @@ describe('an answer over HTTP', () => {
     expect([head.status, head.headers['content-length'], head.body.length]).toEqual([status, String(Buffer.byteLength(content)), 0]);
   });
 
-  it('in bytes has ranges and a tag too', async () => {
+  it('from a buffer also has ranges and an ETag', async () => {
     await serve(async () => ({ kind: 'bytes', bytes: Buffer.from('0123456789'), type: 'a/b' }));
     const part = await ask('/', { headers: { Range: 'bytes=-3' } });
     expect([part.status, part.body.toString()]).toEqual([206, '789']);
@@ -377,7 +377,7 @@ describe('clients that misbehave', () => {
 });
 
 describe('the HTTP server', () => {
-  it('lets an answer under way end before it closes', async () => {
+  it('finishes a response in progress before closing', async () => {
     let release = () => {};
     const held = new Promise<void>((resolve) => {
       release = resolve;
@@ -400,7 +400,7 @@ describe('the HTTP server', () => {
     await service!.close();
   });
 
-  it('says who is in the way when its port is taken', async () => {
+  it('reports the conflict when its port is in use', async () => {
     const other = createServer().listen(0, '127.0.0.1');
     await once(other, 'listening');
     const address = other.address();
@@ -410,7 +410,7 @@ describe('the HTTP server', () => {
     other.close();
   });
 
-  it('says so when it has not the address', async () => {
+  it('reports an address that is not local', async () => {
     const options = { address: ipv4('192.0.2.1'), port: 0, routes: files, log: () => {}, clock: systemClock };
     await expect(startHttpServer(options)).rejects.toMatchObject({ code: 'address.absent' });
   });

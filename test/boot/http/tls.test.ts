@@ -1,4 +1,4 @@
-// Tests HTTPS: which certificates are taken, and how renewed ones are taken up.
+// Tests HTTPS certificate validation and reloading.
 import { once } from 'node:events';
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:https';
@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { doubt, readTls } from '../../../src/boot/http/certificate.ts';
+import { validityWarning, readTls } from '../../../src/boot/http/certificate.ts';
 import { expiredCertificate, lockedKey, otherKey, renewedCertificate, serverCertificate, serverKey } from './certificates.ts';
-import { startWorld, type World } from './world.ts';
+import { startEnvironment, type Environment } from './fixture.ts';
 
 const place = mkdtempSync(join(tmpdir(), 'farm-tls-'));
 const file = (name: string, text: string) => {
@@ -18,10 +18,10 @@ const file = (name: string, text: string) => {
 };
 const good = { certificate: serverCertificate, key: serverKey };
 const cutChain = serverCertificate + renewedCertificate.slice(0, 200);
-let world: World | undefined;
+let environment: Environment | undefined;
 afterEach(async () => {
-  await world?.close();
-  world = undefined;
+  await environment?.close();
+  environment = undefined;
 });
 afterAll(() => rmSync(place, { recursive: true }));
 
@@ -62,7 +62,7 @@ describe('a certificate and its key', () => {
     ['what is no key', { ...good, key: file('nokey', serverCertificate) }, 'tls.key', 'is no private key in PEM'],
     ['a key with a passphrase', { ...good, key: file('locked', lockedKey) }, 'tls.key', 'has a passphrase'],
     ['the key of another certificate', { ...good, key: file('other', otherKey) }, 'tls.mismatch', 'does not belong to the certificate'],
-  ])('are refused with a sentence for %s', (_, files, code, text) => {
+  ])('are rejected with a message for %s', (_, files, code, text) => {
     expect(() => readTls(files)).toThrow(expect.objectContaining({ code, message: expect.stringContaining(text), hint: expect.any(String) }));
   });
 
@@ -72,69 +72,69 @@ describe('a certificate and its key', () => {
     ['not valid yet, because the clock is wrong', serverCertificate, Date.UTC(1970, 0, 1), 'is valid from 2020-01-01 on'],
     ['about to expire', serverCertificate, Date.UTC(2119, 11, 25), 'expires on 2120-01-01'],
   ])('are %s', (_, certificate, now, reason) => {
-    const found = doubt(readTls({ certificate, key: serverKey }), now);
+    const found = validityWarning(readTls({ certificate, key: serverKey }), now);
     expect(found?.reason).toEqual(reason === undefined ? undefined : expect.stringContaining(reason));
   });
 });
 
 describe('HTTPS', () => {
   it('is a second listener with the same answers', async () => {
-    world = await startWorld({ routes, tls: { ...good, port: 0 } });
-    expect(await ask(world.tlsPort, serverCertificate)).toEqual({ subject: 'farm.lan', body: 'hello\n' });
-    expect(await world.raw('GET / HTTP/1.0\r\n\r\n')).toContain('hello');
-    expect(await world.logged('http.done')).toMatchObject({ client: '127.0.0.1', status: 200 });
+    environment = await startEnvironment({ routes, tls: { ...good, port: 0 } });
+    expect(await ask(environment.tlsPort, serverCertificate)).toEqual({ subject: 'farm.lan', body: 'hello\n' });
+    expect(await environment.raw('GET / HTTP/1.0\r\n\r\n')).toContain('hello');
+    expect(await environment.logged('http.done')).toMatchObject({ client: '127.0.0.1', status: 200 });
   });
 
   it('does not start with a wrong key, and leaves no port open', async () => {
-    await expect(startWorld({ tls: { ...good, key: otherKey, port: 0 } })).rejects.toMatchObject({ code: 'tls.mismatch' });
+    await expect(startEnvironment({ tls: { ...good, key: otherKey, port: 0 } })).rejects.toMatchObject({ code: 'tls.mismatch' });
   });
 
-  it('starts with an expired certificate, loudly', async () => {
-    world = await startWorld({ routes, tls: { ...good, certificate: expiredCertificate, port: 0 } });
-    expect(world.events[0]).toMatchObject({ level: 'error', event: 'tls.doubtful', fields: { reason: expect.stringContaining('expired') } });
+  it('starts with an expired certificate, but warns', async () => {
+    environment = await startEnvironment({ routes, tls: { ...good, certificate: expiredCertificate, port: 0 } });
+    expect(environment.events[0]).toMatchObject({ level: 'error', event: 'tls.doubtful', fields: { reason: expect.stringContaining('expired') } });
   });
 
   it('takes up a renewed certificate without a restart, and keeps the last good one', async () => {
     const certificate = file('live.pem', serverCertificate);
     const key = file('live.key', serverKey);
-    world = await startWorld({ routes, tls: { certificate, key, port: 0, every: 10 } });
+    environment = await startEnvironment({ routes, tls: { certificate, key, port: 0, every: 10 } });
     renameSync(file('next.pem', renewedCertificate), certificate);
-    expect(await world.logged('tls.renewed')).toMatchObject({ subject: 'CN=renewed.farm.lan' });
-    await expect(ask(world.tlsPort, serverCertificate)).rejects.toThrow();
+    expect(await environment.logged('tls.renewed')).toMatchObject({ subject: 'CN=renewed.farm.lan' });
+    await expect(ask(environment.tlsPort, serverCertificate)).rejects.toThrow();
     renameSync(file('next.key', otherKey), key);
-    expect(await world.logged('tls.refused')).toMatchObject({ code: 'tls.mismatch' });
-    const socket = connectTls({ port: world.tlsPort, host: '127.0.0.1', rejectUnauthorized: false });
+    expect(await environment.logged('tls.refused')).toMatchObject({ code: 'tls.mismatch' });
+    const socket = connectTls({ port: environment.tlsPort, host: '127.0.0.1', rejectUnauthorized: false });
     await once(socket, 'secureConnect');
     expect(socket.getPeerCertificate().subject.CN).toBe('renewed.farm.lan');
     socket.destroy();
   });
 
-  it('serves the old certificate on when the new one has a damaged chain', async () => {
+  it('keeps the old certificate if the new chain is corrupt', async () => {
     const certificate = file('whole.pem', serverCertificate);
-    world = await startWorld({ routes, tls: { certificate, key: serverKey, port: 0, every: 10 } });
+    environment = await startEnvironment({ routes, tls: { certificate, key: serverKey, port: 0, every: 10 } });
     renameSync(file('next.pem', cutChain), certificate);
-    expect(await world.logged('tls.refused')).toMatchObject({ code: 'tls.certificate' });
-    expect(await ask(world.tlsPort, serverCertificate)).toMatchObject({ subject: 'farm.lan' });
+    expect(await environment.logged('tls.refused')).toMatchObject({ code: 'tls.certificate' });
+    expect(await ask(environment.tlsPort, serverCertificate)).toMatchObject({ subject: 'farm.lan' });
   });
 
-  it('says once a day that its certificate is about to expire, and when it has', async () => {
+  it('warns daily of an expiring or expired certificate', async () => {
     let now = Date.UTC(2119, 11, 1);
-    world = await startWorld({ routes, clock: { now: () => now }, tls: { ...good, port: 0, every: 1 } });
-    expect(world.events).toEqual([]);
+    environment = await startEnvironment({ routes, clock: { now: () => now }, tls: { ...good, port: 0, every: 1 } });
+    expect(environment.events).toEqual([]);
     now = Date.UTC(2119, 11, 20);
-    expect(await world.logged('tls.doubtful')).toMatchObject({ reason: expect.stringContaining('expires on 2120-01-01') });
+    expect(await environment.logged('tls.doubtful')).toMatchObject({ reason: expect.stringContaining('expires on 2120-01-01') });
     now = Date.UTC(2120, 0, 2);
-    expect(await world.logged('tls.doubtful', 2)).toMatchObject({ reason: expect.stringContaining('expired on 2120-01-01') });
-    expect(world.events.map(({ level }) => level)).toEqual(['warn', 'error']);
+    expect(await environment.logged('tls.doubtful', 2)).toMatchObject({ reason: expect.stringContaining('expired on 2120-01-01') });
+    expect(environment.events.map(({ level }) => level)).toEqual(['warn', 'error']);
   });
 
-  it('closes a client that never shakes hands, and one that speaks plain HTTP', async () => {
-    world = await startWorld({ routes, tls: { ...good, port: 0 }, limits: { head: 100 } });
-    const silent = connect(world.tlsPort, '127.0.0.1');
-    const plain = connect(world.tlsPort, '127.0.0.1');
+  it('disconnects a client that sends no handshake or plain HTTP', async () => {
+    environment = await startEnvironment({ routes, tls: { ...good, port: 0 }, limits: { head: 100 } });
+    const silent = connect(environment.tlsPort, '127.0.0.1');
+    const plain = connect(environment.tlsPort, '127.0.0.1');
     plain.write('GET / HTTP/1.1\r\n\r\n');
     for (const socket of [silent, plain]) socket.on('error', () => {}).resume();
     await Promise.all([silent, plain].map((socket) => new Promise((resolve) => socket.once('close', resolve))));
-    expect(await world.logged('http.malformed')).toMatchObject({ reason: expect.any(String) });
+    expect(await environment.logged('http.malformed')).toMatchObject({ reason: expect.any(String) });
   });
 });

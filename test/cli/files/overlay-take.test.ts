@@ -6,14 +6,14 @@ import { join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { mac } from '../../../src/base/addresses.ts';
 import { systemClock } from '../../../src/base/clock.ts';
-import { atOnce } from '../../../src/base/steps.ts';
+import { runToCompletion } from '../../../src/base/steps.ts';
 import { overlayCommand } from '../../../src/cli/files/overlay.ts';
 import { privateDirectory } from '../../../src/farm/config/directory.ts';
 import { tagClient } from '../../../src/farm/config/farm.ts';
 import { addNodes } from '../../../src/farm/edit/add-nodes.ts';
 import { initFarm } from '../../../src/farm/edit/init-farm.ts';
 import { nodeRoot } from '../../../src/farm/explain/explain-node.ts';
-import { givenFile } from '../../../src/farm/explain/seen-file.ts';
+import { lookupProvisionedFile } from '../../../src/farm/explain/node-file.ts';
 import { Images } from '../../../src/farm/images/images.ts';
 import { LiveFarm } from '../../../src/farm/published/live.ts';
 import { OpenFiles } from '../../../src/tree/open-files.ts';
@@ -35,11 +35,11 @@ const live = () => new LiveFarm({ directory, builtinOverlay: join(top, 'template
 /** Returns what a node has at a path, without what it wrote itself. */
 function given(node: string, path: string): readonly unknown[] | undefined {
   const { layers } = nodeRoot(directory, live(), node);
-  const file = givenFile(layers, path);
+  const file = lookupProvisionedFile(layers, path);
   return file === undefined ? undefined : [file.bytes().toString(), file.mode.toString(8), file.uid, file.gid];
 }
 
-/** Does things to the root of n1 as the node does them by NFS. */
+/** Modifies n1's root as the node would over NFS. */
 async function onNode(act: (tree: LayeredTree, at: (path: string) => ObjectId) => void): Promise<void> {
   const published = live();
   const node = published.byName.get('n1');
@@ -47,7 +47,7 @@ async function onNode(act: (tree: LayeredTree, at: (path: string) => ObjectId) =
   const base = images.base(images.current('debian-13') ?? '');
   if (node === undefined || base === undefined) throw new Error('no n1');
   const client = tagClient(published.farm, node);
-  const store = atOnce(PrivateStore.opening(privateDirectory(directory, 'n1'), base, client));
+  const store = runToCompletion(PrivateStore.opening(privateDirectory(directory, 'n1'), base, client));
   const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: systemClock, disk: testDisk() });
   act(tree, (path) => path.split('/').reduce((id, name) => tree.lookup(id, name), tree.root));
   await tree.stable();
@@ -82,14 +82,14 @@ beforeEach(async () => {
 });
 
 describe('farm overlay take', () => {
-  it('shows the difference, and takes nothing without a yes', async () => {
+  it('shows the difference, and needs confirmation', async () => {
     const { status, stdout, stderr } = await farm('take', 'n1', '/etc/app/a.conf');
     expect(stdout).toBe('--- etc/app/a.conf\tnow\n+++ etc/app/a.conf\ton the node\n@@ -1,2 +1,2 @@\n-one\n+ONE\n two\n');
     expect([status, stderr]).toEqual([2, expect.stringContaining('nothing was taken')]);
     expect(existsSync(own) && existsSync(join(own, 'etc/app'))).toBe(false);
   });
 
-  it('gives all nodes what one has, with owner and mode, and names what an overlay cannot have', async () => {
+  it('copies one node’s files to all, with owner and mode, and reports unsupported ones', async () => {
     const { status, stdout, stderr } = await farm('take', 'n1', '/etc/app/', '--yes');
     expect([status, stderr]).toEqual([0, expect.stringMatching(/^not taken: \/etc\/app\/b\.conf: the node removed it/)]);
     expect(stdout).toContain('owner of etc/app/key: now munge:munge\n');

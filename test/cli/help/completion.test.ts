@@ -48,7 +48,7 @@ describe('the Tab key', () => {
     expect(await offered(line)).toBe(words);
   });
 
-  it('offers images, and versions where one is begun', async () => {
+  it('offers images, and versions once partly typed', async () => {
     for (const version of ['debian-13/0123456789ab', 'render/ba9876543210']) mkdirSync(join(lab, 'images', version), { recursive: true });
     const image = new Command('farm').addCommand(imageCommand());
     expect(await offered('image verify ', image)).toBe('debian-13 render');

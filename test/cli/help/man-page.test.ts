@@ -2,7 +2,7 @@
 import { Command, Option } from 'commander';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { escaped, manPages } from '../../../src/cli/help/man-page.ts';
+import { escapeRoff, manPages } from '../../../src/cli/help/man-page.ts';
 
 const program = new Command('farm').description('All of it.').option('-C, --directory <dir>', 'the farm directory');
 const node = new Command('node').description("what's a node");
@@ -59,7 +59,7 @@ could not do it; standard error says why, and mostly what to do
 it('manual pages escape everything that roff would take for a request', () => {
   fc.assert(
     fc.property(fc.string(), (text) => {
-      const line = escaped(text);
+      const line = escapeRoff(text);
       expect(line).not.toMatch(/^[.']|\n/);
       expect(line.replaceAll(/\\(?:[&e-]|\((?:aq|dq|ga|ha|ti))/g, '')).not.toMatch(/[\\"'`^~-]/);
     }),

@@ -19,9 +19,9 @@ import { Command } from 'commander';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { imageCommand } from '../../../src/cli/images/image.ts';
 import { openBuildDirectory, removeTree } from '../../../src/image/publish.ts';
-import { makeImageKey } from '../../../src/image/sign.ts';
+import { generateImageKey } from '../../../src/image/sign.ts';
 import { makeImage } from '../../support/made-image.ts';
-import { isRoot } from '../../tree/disk/world.ts';
+import { isRoot } from '../../tree/disk/fixture.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-image-'));
 const images = join(directory, 'images');
@@ -162,7 +162,7 @@ describe('farm image use and rollback', () => {
 describe.runIf(isRoot)('farm image exec', () => {
   it('refuses to run a command whose changes could not be kept, except with --discard', async () => {
     mkdirSync(join(directory, 'state'));
-    makeImageKey(join(directory, 'state/image-key'));
+    generateImageKey(join(directory, 'state/image-key'));
     await expect(farm('exec', 'small', '--', 'true')).rejects.toMatchObject({ code: 'image.unsigned' });
     // These images have no packed root, so no command can run in them.
     await expect(farm('exec', '--discard', 'small', '--', 'true')).rejects.toMatchObject({ code: 'image.no-ram-root' });
@@ -247,7 +247,7 @@ describe('farm image copy', () => {
     expect(readdirSync(join(images, 'other')).sort()).toEqual([b, 'current'].sort());
   });
 
-  it('adds a version to an existing image, which can go back', async () => {
+  it('adds a version to an existing image, which can be rolled back', async () => {
     await makeImage(images, { name: 'other', files: {} });
     await farm('copy', 'small', 'other');
     expect(current('other')).toBe(c);
@@ -301,7 +301,7 @@ describe('farm image remove', () => {
 });
 
 describe('farm image rename', () => {
-  it('keeps the versions and the way back', async () => {
+  it('keeps the versions and the rollback target', async () => {
     await farm('copy', `small/${a}`, 'other');
     await farm('copy', `small/${b}`, 'other');
     expect(await farm('rename', 'other', 'third')).toBe('image other is third now\n');

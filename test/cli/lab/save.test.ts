@@ -33,14 +33,14 @@ test('a lab is saved in a new directory, with the farm as it was at that moment'
   await expect(saveLab(lab, farm, join(farm, 'state', 'saved'))).rejects.toMatchObject({ code: 'lab.directory' });
 });
 
-test('nothing stays of a lab that could not be saved', async () => {
+test('a failed save leaves nothing behind', async () => {
   const saved = join(top, 'saved');
   const full = { save: () => Promise.reject(new FarmError('lab.save', 'no room')) };
   await expect(saveLab(full, farm, saved)).rejects.toMatchObject({ code: 'lab.save' });
   expect(existsSync(saved)).toBe(false);
 });
 
-test('what is no saved lab, or a damaged one, is not resumed', async () => {
+test('an invalid or corrupt saved lab is not resumed', async () => {
   const again = join(top, 'again');
   await expect(resumeLab(farm, again, { serve })).rejects.toMatchObject({ code: 'lab.saved', message: expect.stringContaining('no such file') });
   writeFileSync(join(farm, 'saved.json'), '{"machines": 3}');

@@ -4,13 +4,13 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach } from 'vitest';
 import { loadFarm } from '../../../src/farm/config/config.ts';
-import { cardsOf, identityText, type Node } from '../../../src/farm/config/farm.ts';
+import { macsOf, identityText, type Node } from '../../../src/farm/config/farm.ts';
 import { printedBy } from './printed.ts';
 
-/** Returns a node's name, the last byte of each card or its other identity, its address and its tags. */
+/** Summarises a node: name, last byte of each MAC (or other identity), address and tags. */
 function brief(node: Node): string {
-  const cards = cardsOf(node).map((card) => card.replace('02:00:00:00:00:', ''));
-  return [node.name, cards.join('+') || identityText(node), node.address, ...node.tags].join(' ');
+  const nics = macsOf(node).map((nic) => nic.replace('02:00:00:00:00:', ''));
+  return [node.name, nics.join('+') || identityText(node), node.address, ...node.tags].join(' ');
 }
 
 export function importFarm() {

@@ -1,11 +1,11 @@
-// Imports small lists of every kind that people bring, and looks at the nodes and at what is printed.
+// Imports each list format and checks the resulting nodes and output.
 import { describe, expect, it } from 'vitest';
 import { importFarm } from './import-farm.ts';
 
 const lab = importFarm();
 const [one, two, three] = ['02:00:00:00:00:01', '02:00:00:00:00:02', '02:00:00:00:00:03'];
 const ada = 'ada 01 10.0.0.1';
-const host = (name: string, card: string, address: string): string => `host ${name} { hardware ethernet ${card}; fixed-address ${address}; }\n`;
+const host = (name: string, nic: string, address: string): string => `host ${name} { hardware ethernet ${nic}; fixed-address ${address}; }\n`;
 const adaHost = host('ada', one, '10.0.0.1');
 const adaReserved = `{ "hw-address": "${one}", "hostname": "ada.lab.", "ip-address": "10.0.0.1" }`;
 
@@ -108,7 +108,7 @@ nodes:
 
 const cases = [...tables, ...records, ...servers, ...clusters].map(([kind, list, nodes, printed = '']) => [kind, list, nodes, printed] as const);
 
-it.each(cases)('a list gives its nodes, and the same ones again: %s', async (_kind, list, nodes, printed) => {
+it.each(cases)('a list imports its nodes idempotently: %s', async (_kind, list, nodes, printed) => {
   expect(await lab.take(list)).toContain(printed);
   expect(lab.nodes()).toEqual(nodes);
   const text = lab.text();
@@ -127,10 +127,10 @@ it.each([
   ['a missing ; before a host', `${adaHost}authoritative ${host('bob', two, '10.0.0.2')}`, 'list:2: bob: a ; is missing before host'],
   ['a MAC address that became a number', `name,mac,ip\nada,${one},10.0.0.1\nbob,5.254E+11,`, 'list:3: bob: 5.254E+11 is a number'],
   ['a wrong identifier of Kea', `[${adaReserved},\n{ "client-id": "x", "hostname": "bob" }]`, 'list:2: bob: x is no identifier'],
-])('%s is named with its line, and --skip imports the rest, twice', async (_kind, list, complaint) => {
-  await expect(lab.take(list)).rejects.toThrow(complaint);
+])('%s is named with its line, and --skip imports the rest, twice', async (_kind, list, errorText) => {
+  await expect(lab.take(list)).rejects.toThrow(errorText);
   expect(lab.nodes()).toEqual([]);
-  expect(await lab.take(list, '--skip')).toContain(complaint);
+  expect(await lab.take(list, '--skip')).toContain(errorText);
   expect(await lab.take(list, '--skip')).toContain('unchanged: ada');
   expect(lab.nodes()).toEqual([ada]);
 });
@@ -142,8 +142,8 @@ it.each([
   [`ada;${one};${two}`, 'list:1: the columns cannot be told by their values'],
   [`ada:\n mac=${one}\n loud`, 'list:3: expected a name with a colon'],
   [`#node,mac,disable\nada,${one}\nada,${two}`, 'list:3: ada has a row already (list:2)'],
-])('%j is refused as a whole', async (list, complaint) => {
-  await expect(lab.take(list)).rejects.toThrow(complaint);
+])('%j is refused as a whole', async (list, errorText) => {
+  await expect(lab.take(list)).rejects.toThrow(errorText);
 });
 
 describe('an included file', () => {
@@ -158,7 +158,7 @@ describe('an included file', () => {
     expect(await lab.take(`${adaHost}include "gone";`)).toContain('not imported: list:2: the included gone (it is not there)');
   });
 
-  it('has its own name and lines in complaints', async () => {
+  it('is cited by name and line in errors', async () => {
     lab.write('more', `\n${host('bob', 'x', '10.0.0.2')}`);
     await expect(lab.take('include "more";')).rejects.toThrow('more:2: bob: "x" is not a MAC address');
   });

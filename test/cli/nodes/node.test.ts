@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { sentence } from '../../../src/base/errors.ts';
+import { errorMessage } from '../../../src/base/errors.ts';
 import { loadFarm } from '../../../src/farm/config/config.ts';
 import { printedBy } from './printed.ts';
 
@@ -90,7 +90,7 @@ describe('farm node show', () => {
   });
 });
 
-describe('a node with several cards', () => {
+describe('a node with several NICs', () => {
   const [first, second, third] = ['52:54:00:00:00:0a', '52:54:00:00:00:0b', '52:54:00:00:00:0c'];
 
   it('is added, shown, changed, exported and imported with all of them', async () => {
@@ -160,7 +160,7 @@ describe('farm node set', () => {
   });
 });
 
-describe('a word that YAML takes for something else', () => {
+describe('a string that YAML parses as another type', () => {
   const words = ['007', '1e3', '0x10', 'true', 'no', '12'];
   const registry = (): readonly string[] => loadFarm(directory).nodes.map(({ name }) => name);
 
@@ -194,7 +194,7 @@ describe('a word that YAML takes for something else', () => {
     expect(loadFarm(directory).nodes.find(({ name }) => name === 'n1')).toMatchObject({ id: 9, profile: { image: '007', kernelArgs: ['1e3', '12:30'] } });
   });
 
-  it('is found as a name that a person wrote without quotes', async () => {
+  it('is found as an unquoted name', async () => {
     writeFileSync(config, start.replace('n1:', '0x10:'));
     await farm('node', 'set', '16', 'boot=local');
     expect(text()).toBe(start.replace('n1:', '0x10:').replace('10.11.0.10 }', '10.11.0.10, boot: local }'));
@@ -306,11 +306,11 @@ describe('farm node import with machines that do not fit', () => {
     'hosts.csv:8: localhost: localhost is every machine itself: choose another name',
   ];
 
-  it('tells all faults at once, and changes nothing', async () => {
+  it('reports all errors at once and changes nothing', async () => {
     writeFileSync(list, rows.join('\n'));
     const error = await farm('node', 'import', list).catch((thrown: unknown) => thrown);
     expect(error).toMatchObject({ code: 'import.invalid', hint: 'nothing was imported; correct the list, or import the others (2) with --skip' });
-    expect(sentence(error).split('\n').sort()).toEqual([...faults].sort());
+    expect(errorMessage(error).split('\n').sort()).toEqual([...faults].sort());
     expect(text()).toBe(start);
   });
 
@@ -353,7 +353,7 @@ describe('a change of farm.yaml after which a template cannot be rendered', () =
     process.exitCode = 0;
   });
 
-  it('is told with the template and the remedy, and ends with 2', async () => {
+  it('reports the template and a hint, and exits with 2', async () => {
     mkdirSync(join(directory, 'overlays/root/etc'), { recursive: true });
     writeFileSync(join(directory, 'overlays/root/etc/card$$HOST={{node.name}}$$.hbs'), '{{node.mac}}');
     expect(await farm('add-node', '52:54:00:00:00:04')).not.toContain('card');
@@ -362,7 +362,7 @@ describe('a change of farm.yaml after which a template cannot be rendered', () =
     expect(said).toMatch(/^n5 .*\nfarm: farm\.yaml was changed, .*\n.*card.*for node n5: "node.mac" is not there\n.*; give the value in farm.yaml/);
     expect(process.exitCode).toBe(2);
     process.exitCode = 0;
-    // The fault was there before.
+    // The error already existed.
     expect(await farm('node', 'remove', 'n1')).toBe('removed n1\n');
     expect(process.exitCode ?? 0).toBe(0);
   });

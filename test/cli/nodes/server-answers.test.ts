@@ -84,7 +84,7 @@ describe('farm job', () => {
     [['checkpoint', '1-100'], { job: '1-100-77', number: 4, at: 5, bytes: 6, node: 2, later: 1 }],
     [['restart', '1-100'], { job: '1-100-77', node: 'n2', later: 1 }],
     [['kill', '1-100'], { job: '1-100-77', done: 'told', later: 1 }],
-  ])('%j prints with --json what the server answered, and refuses an answer of another shape', async (words, ok) => {
+  ])('%j prints the response with --json, and rejects a malformed one', async (words, ok) => {
     answer = { ok };
     expect(await job(...words, '--json')).toEqual({ status: 0, stderr: '', stdout: `${JSON.stringify(ok, undefined, 2)}\n` });
     answer = { ok: { jobs: 1 } };

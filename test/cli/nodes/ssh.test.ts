@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { sshCommand } from '../../../src/cli/nodes/ssh.ts';
 import { foldOutputs } from '../../../src/farm/ssh/ssh.ts';
-import { standIn } from '../../support/on-path.ts';
-import { type Ran, runCommand } from '../../support/run-command.ts';
+import { fakeProgram } from '../../support/on-path.ts';
+import { type CommandResult, runCommand } from '../../support/run-command.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-ssh-'));
-const ssh = standIn(
+const ssh = fakeProgram(
   'ssh',
   `const address = args[args.indexOf('--') + 1];
 const last = Number(address.split('.').at(-1));
@@ -33,7 +33,7 @@ afterAll(() => {
   ssh.remove();
   rmSync(directory, { recursive: true });
 });
-const farmSsh = (...words: readonly string[]): Promise<Ran> => runCommand(sshCommand(), directory, ['ssh', ...words]);
+const farmSsh = (...words: readonly string[]): Promise<CommandResult> => runCommand(sshCommand(), directory, ['ssh', ...words]);
 
 describe('farm ssh', () => {
   it('calls ssh for each node, at its address, without a prompt', async () => {
@@ -47,7 +47,7 @@ describe('farm ssh', () => {
     ]);
   });
 
-  it("believes only the farm's own host keys, if it has them", async () => {
+  it('trusts only the farm’s host keys, if it has them', async () => {
     const keys = join(directory, 'state', 'known_hosts');
     writeFileSync(keys, '');
     const before = ssh.calls().length;
@@ -69,7 +69,7 @@ describe('farm ssh', () => {
     expect(JSON.parse(stdout)).toEqual([{ node: 'n1', status: 0, lines: [{ stream: 'stdout', text: '6.12' }] }]);
   });
 
-  it('ends with the largest status', async () => {
+  it('exits with the highest status', async () => {
     expect(await farmSsh('n1,n2', '--', 'fail')).toEqual({ stdout: '', stderr: 'n1: ended with 3\nn2: ended with 7\n', status: 7 });
   });
 

@@ -1,14 +1,14 @@
-// Tests which network cards `farm init` offers.
+// Tests which interfaces `farm init` offers.
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { realCards } from '../../../src/farm/host/local-cards.ts';
+import { physicalNics } from '../../../src/farm/host/local-nics.ts';
 
-/** A /sys/class/net in which each card has these files. */
-function found(cards: Readonly<Record<string, readonly string[]>>): readonly string[] {
+/** Fakes /sys/class/net with these files per interface. */
+function found(nics: Readonly<Record<string, readonly string[]>>): readonly string[] {
   const top = mkdtempSync(join(tmpdir(), 'farm-init-'));
-  for (const [name, files] of Object.entries(cards)) {
+  for (const [name, files] of Object.entries(nics)) {
     mkdirSync(join(top, name));
     for (const file of files) {
       const [link = '', target] = file.split('=');
@@ -16,7 +16,7 @@ function found(cards: Readonly<Record<string, readonly string[]>>): readonly str
       else symlinkSync(`../${target}`, join(top, name, link));
     }
   }
-  const names = realCards(top);
+  const names = physicalNics(top);
   rmSync(top, { recursive: true });
   return names;
 }
@@ -28,6 +28,6 @@ it.each([
   ['no wireless one beside a cable', { wlan0: ['device', 'phy80211'], eth0: ['device'] }, ['eth0']],
   ['a wireless one alone', { lo: [], wlan0: ['device', 'phy80211'] }, ['wlan0']],
   ['none in a container', { lo: [], eth0: [] }, []],
-])('%s', (_what, cards, names) => {
-  expect(found(cards)).toEqual(names);
+])('%s', (_what, nics, names) => {
+  expect(found(nics)).toEqual(names);
 });

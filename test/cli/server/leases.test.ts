@@ -79,7 +79,7 @@ describe('farm leases', () => {
     [{ state: 'released', until: now - 5_000 }, 'released 5 s ago'],
     [{ state: 'declined', until: now + 480_000, since: undefined }, 'not given for 8 min'],
     [{ until: Number.POSITIVE_INFINITY }, 'never'],
-  ] as const)('tells the end in words: %o is "%s"', (more, words) => {
+  ] as const)('formats the expiry %o as "%s"', (more, words) => {
     expect(leasesText([{ ...lease, ...more }], now)).toContain(`  ${words}\n`);
   });
 });

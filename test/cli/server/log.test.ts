@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { logCommand } from '../../../src/cli/server/log.ts';
 import { linesAbout } from '../../../src/farm/machines/log-lines.ts';
-import { standIn } from '../../support/on-path.ts';
-import { type Ran, runCommand } from '../../support/run-command.ts';
+import { fakeProgram } from '../../support/on-path.ts';
+import { type CommandResult, runCommand } from '../../support/run-command.ts';
 
 const lines = [
   '10:11:12 dhcp.offer  mac=52:54:00:00:00:01 address=10.11.0.11',
@@ -14,8 +14,8 @@ const lines = [
   '10:11:14 serve.ready',
 ];
 const directory = mkdtempSync(join(tmpdir(), 'farm-log-'));
-const systemctl = standIn('systemctl', "console.log(args.at(-1) === 'farm' ? 'loaded' : 'not-found');");
-const journalctl = standIn('journalctl', `for (const line of ${JSON.stringify(lines)}) console.log(line);`);
+const systemctl = fakeProgram('systemctl', "console.log(args.at(-1) === 'farm' ? 'loaded' : 'not-found');");
+const journalctl = fakeProgram('journalctl', `for (const line of ${JSON.stringify(lines)}) console.log(line);`);
 beforeAll(() =>
   writeFileSync(
     join(directory, 'farm.yaml'),
@@ -33,7 +33,7 @@ afterAll(() => {
   systemctl.remove();
   rmSync(directory, { recursive: true });
 });
-const farmLog = (...words: readonly string[]): Promise<Ran> => runCommand(logCommand(), directory, ['log', ...words]);
+const farmLog = (...words: readonly string[]): Promise<CommandResult> => runCommand(logCommand(), directory, ['log', ...words]);
 
 describe('farm log', () => {
   it("shows the journal of the server's unit", async () => {

@@ -9,22 +9,22 @@ import { unitCommand } from '../../../src/cli/server/unit.ts';
 import { loadFarm } from '../../../src/farm/config/config.ts';
 import { socketUnits } from '../../../src/farm/systemd/socket-units.ts';
 import { installUnits } from '../../../src/farm/systemd/unit-install.ts';
-import { type Stand, standIn } from '../../support/on-path.ts';
-import { type Ran, runCommand } from '../../support/run-command.ts';
+import { type FakeProgram, fakeProgram } from '../../support/on-path.ts';
+import { type CommandResult, runCommand } from '../../support/run-command.ts';
 
 let top = '';
-let systemctl: Stand;
+let systemctl: FakeProgram;
 const units = (): string => join(top, 'units');
-const install = (...words: readonly string[]): Promise<Ran> => runCommand(unitCommand(), top, ['unit', '--install', '--out', units(), ...words]);
+const install = (...words: readonly string[]): Promise<CommandResult> => runCommand(unitCommand(), top, ['unit', '--install', '--out', units(), ...words]);
 const orders = (): readonly string[] => systemctl.calls().flatMap((words) => (words[0]?.startsWith('is-') === true ? [] : [words.join(' ')]));
 
-/** Sets what systemctl prints and ends with, by its arguments. */
+/** Sets the fake systemctl's output and exit status by arguments. */
 function answer(answers: Readonly<Record<string, readonly [string, number]>>): void {
   const all = { 'is-system-running': ['degraded', 1], 'is-active farm.service': ['inactive', 3], ...answers };
   writeFileSync(join(systemctl.directory, 'answers.json'), JSON.stringify(all));
 }
 
-async function whileServed(act: () => Promise<Ran>): Promise<Ran> {
+async function whileServed(act: () => Promise<CommandResult>): Promise<CommandResult> {
   const server = createServer((socket) => socket.destroy()).listen(join(top, 'state/control.sock'));
   await once(server, 'listening');
   return await act().finally(() => server.close());
@@ -35,7 +35,7 @@ beforeEach(() => {
   chmodSync(top, 0o755);
   mkdirSync(join(top, 'state'));
   writeFileSync(join(top, 'farm.yaml'), 'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n');
-  systemctl = standIn(
+  systemctl = fakeProgram(
     'systemctl',
     "const [said, status] = require('./answers.json')[args.join(' ')] ?? ['', 0]; console.log(said); process.exitCode = status;",
   );
@@ -64,7 +64,7 @@ describe('farm unit --install', () => {
     expect(orders()).toEqual(['daemon-reload', 'enable farm-backup.timer', 'restart farm-backup.timer']);
   });
 
-  it('starts sockets before the service, and goes on without the port mapper', async () => {
+  it('starts sockets before the service, and continues without the port mapper', async () => {
     answer({ 'restart farm-portmap.socket': ['Job failed', 1] });
     const { started, without } = await installUnits(top, [{ name: 'farm.service', text: '' }, ...socketUnits(loadFarm(top))], units());
     expect(started).toEqual(['farm.socket', 'farm-ntp.socket', 'farm-dhcp-main.socket', 'farm.service']);
@@ -79,8 +79,8 @@ describe('farm unit --install', () => {
 });
 
 describe('farm unit --install changes nothing', () => {
-  function expectRefusal({ status, stderr }: Ran, complaint: string): void {
-    expect({ status, stderr, orders: orders() }).toEqual({ status: 2, stderr: expect.stringContaining(complaint), orders: [] });
+  function expectRefusal({ status, stderr }: CommandResult, errorText: string): void {
+    expect({ status, stderr, orders: orders() }).toEqual({ status: 2, stderr: expect.stringContaining(errorText), orders: [] });
   }
 
   it('without systemd', async () => {
@@ -101,10 +101,10 @@ describe('farm unit --install changes nothing', () => {
   it.each([
     ['[Service]\n', 'was not made by farm unit'],
     ['# Made by: farm unit\nAssertPathExists=/srv/other/farm.yaml\n', 'belongs to the farm in /srv/other'],
-  ])('if the unit is %j', async (text, complaint) => {
+  ])('if the unit is %j', async (text, errorText) => {
     mkdirSync(units());
     writeFileSync(join(units(), 'farm.service'), text);
-    expectRefusal(await install(), complaint);
+    expectRefusal(await install(), errorText);
     expect(readFileSync(join(units(), 'farm.service'), 'utf8')).toBe(text);
   });
 
@@ -118,7 +118,7 @@ describe('farm unit --install changes nothing', () => {
   it.each([
     ['nobody', 'does not belong to nobody'],
     ['no-such-user', 'useradd --system no-such-user'],
-  ])('for the user %s', async (user, complaint) => {
-    expectRefusal(await install('--user', user), complaint);
+  ])('for the user %s', async (user, errorText) => {
+    expectRefusal(await install('--user', user), errorText);
   });
 });

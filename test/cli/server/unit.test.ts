@@ -3,7 +3,7 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { anybody, firstClosed, type Passer } from '../../../src/cli/closed-directory.ts';
+import { unprivilegedUser, firstInaccessible, type UserIds } from '../../../src/cli/path-access.ts';
 import { unitCommand } from '../../../src/cli/server/unit.ts';
 import { runCommand } from '../../support/run-command.ts';
 
@@ -21,13 +21,13 @@ it.each([[['--user', 'nobody']], [['--sockets', '--user', 'nobody']]])('%j names
 });
 
 const { uid, gid } = statSync(top);
-it.each<[string, Passer, number, boolean]>([
-  ['anybody', anybody, 0o700, false],
-  ['anybody', anybody, 0o711, true],
+it.each<[string, UserIds, number, boolean]>([
+  ['anybody', unprivilegedUser, 0o700, false],
+  ['anybody', unprivilegedUser, 0o711, true],
   ['its owner', { uid, groups: [] }, 0o700, true],
   ['its group', { uid: uid + 1, groups: [gid] }, 0o710, true],
   ['its group', { uid: uid + 1, groups: [gid] }, 0o701, false],
 ])('%s: %o, mode %o', (_name, who, mode, isOpen) => {
   chmodSync(top, mode);
-  expect(firstClosed(top, who)).toBe(isOpen ? undefined : top);
+  expect(firstInaccessible(top, who)).toBe(isOpen ? undefined : top);
 });

@@ -8,7 +8,7 @@ import { loadFarm } from '../../../src/farm/config/config.ts';
 import { hashPassword } from '../../../src/farm/users/passwords.ts';
 import { crypt } from '../../support/crypt.ts';
 import { makeImage } from '../../support/made-image.ts';
-import { type Ran, runCommand } from '../../support/run-command.ts';
+import { type CommandResult, runCommand } from '../../support/run-command.ts';
 
 const head = `# The room
 name: lab
@@ -30,7 +30,7 @@ const hash = hashPassword('kept');
 let directory = '';
 const config = (): string => readFileSync(join(directory, 'farm.yaml'), 'utf8');
 const configure = (text: string): void => writeFileSync(join(directory, 'farm.yaml'), text, { mode: 0o600 });
-const user = (...words: readonly string[]): Promise<Ran> => runCommand(userCommand(), directory, ['user', ...words]);
+const user = (...words: readonly string[]): Promise<CommandResult> => runCommand(userCommand(), directory, ['user', ...words]);
 const account = (name: string) => loadFarm(directory).users.find((each) => each.name === name);
 const logins = (): readonly string[] => loadFarm(directory).users.map(({ name, uid, fullName }) => `${name} ${uid} ${fullName}`);
 const opens = (name: string, password = ''): boolean => crypt(password, account(name)?.password ?? '*') === account(name)?.password;
@@ -59,7 +59,7 @@ describe('farm user add', () => {
     expect(account('eve')?.uid).toBe(1001);
   });
 
-  it('prints a made password once, and keeps only its hash', async () => {
+  it('prints a generated password once and stores only its hash', async () => {
     const { added } = JSON.parse((await user('add', 'eve', '--make-password', '--json')).stdout);
     expect(added).toMatchObject([{ name: 'eve', uid: 1003, home: '/home/eve', hasPassword: true }]);
     expect(opens('eve', added[0].password)).toBe(true);
@@ -79,19 +79,19 @@ describe('farm user add', () => {
     [['staff'], 'name or number of group staff'],
     [['games'], 'the login belongs to an account of the image'],
     [['eve', '--groups', 'vidoe'], 'a group vidoe (did you mean video?)'],
-  ])('refuses %j before it asks for a password', async (words, complaint) => {
+  ])('refuses %j before it asks for a password', async (words, errorText) => {
     await makeImage(join(directory, 'images'), { name: 'debian-13', files: { 'etc/passwd': 'games:x:5:60::/:\n', 'etc/group': 'video:x:44:\n' } });
-    expect(await user('add', ...words)).toMatchObject({ status: 2, stderr: expect.stringContaining(complaint) });
+    expect(await user('add', ...words)).toMatchObject({ status: 2, stderr: expect.stringContaining(errorText) });
     expect(config()).toBe(start);
   });
 
-  it('takes no number that this server may give out', async () => {
+  it('avoids uids that the server may allocate', async () => {
     configure(`${head}users_from_server: { uids: 59990-60000 }\nusers:\n  ann: { uid: 59989 }\n`);
     await user('add', 'zevex', '--no-password');
     expect(account('zevex')?.uid).toBe(65_536);
   });
 
-  it('gives the name and the number of a home that was left to nobody by chance', async () => {
+  it('does not accidentally reuse the name or uid of a leftover home', async () => {
     const home = join(directory, 'shared/home/eold');
     mkdirSync(home, { recursive: true });
     if (process.getuid?.() === 0) chownSync(home, 1500, 1500);
@@ -107,7 +107,7 @@ describe('farm user add', () => {
 describe('farm user import', () => {
   const excel = Buffer.from('Klasse 7a\r\n\r\nName;Vorname;Geburtstag\r\nMüller;Anna;1.2.\r\n;;\r\nMüller;Arne;3.4.\r\nExample;Ann;\r\n', 'latin1');
 
-  it('makes logins of a class list, and prints nothing but slips whose passwords are right', async () => {
+  it('creates logins from a class list, and prints only slips with valid passwords', async () => {
     const { stdout, stderr, status } = await user('import', file('7a.csv', excel));
     expect(logins().slice(2)).toEqual(['amueller 1003 Anna Müller', 'amueller2 1004 Arne Müller']);
     const slips = [...stdout.matchAll(/login: +(\S+)\n {2}password: +(\S+)/g)];
@@ -141,7 +141,7 @@ describe('farm user import', () => {
     expect([opens('ezoe2', 'one'), opens('ezoe', 'two')]).toEqual([true, true]);
   });
 
-  it('tells all faults at once, each with file, line and remedy, and adds nobody', async () => {
+  it('reports all errors with file, line and hint, and adds no user', async () => {
     const list = 'name,login,uid\nEva Zoe,eva,\nEd Zed,eva,\n王 芳,,x\nZoe, Eva,,,1\nAnn Other,ann,\n';
     const { stderr, status } = await user('import', file('class.csv', list));
     expect(stderr).toMatch(/^farm: class.csv:3: eva: the login belongs to class.csv:2; choose another\n/);
@@ -160,8 +160,8 @@ describe('farm user import', () => {
     ['Eva,Zoe\n', 'class.csv:1: no heading says'],
     ['Name\n', 'no person was found'],
     ['PK\x03\x04', 'save it as CSV'],
-  ])('refuses %j', async (content, complaint) => {
-    expect(await user('import', file('class.csv', content))).toMatchObject({ status: 2, stderr: expect.stringContaining(complaint) });
+  ])('refuses %j', async (content, errorText) => {
+    expect(await user('import', file('class.csv', content))).toMatchObject({ status: 2, stderr: expect.stringContaining(errorText) });
   });
 
   it('keeps numbers, homes and hashes of passwd and shadow, and leaves locked accounts without a password', async () => {
@@ -286,8 +286,8 @@ describe('farm user passwd', () => {
   it.each([
     [['anm'], 'farm.yaml has no user anm (did you mean ann?)'],
     [['ann', 'bob'], 'a typed password is for one user'],
-  ])('refuses %j', async (words, complaint) => {
-    expect(await user('passwd', ...words)).toMatchObject({ status: 2, stderr: expect.stringContaining(complaint) });
+  ])('refuses %j', async (words, errorText) => {
+    expect(await user('passwd', ...words)).toMatchObject({ status: 2, stderr: expect.stringContaining(errorText) });
   });
 });
 

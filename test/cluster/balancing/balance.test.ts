@@ -1,22 +1,22 @@
-// Tests which job leaves a node and where it goes: a table for each rule, and properties that hold for any news.
+// Tests job and target selection, with a table per rule and property tests.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { decide, demandAt, ownMachine } from '../../../src/cluster/balancing/balance.ts';
-import { cost, type Machine, marginal, minus, plus, released, scaleOf } from '../../../src/cluster/balancing/cost.ts';
-import { decayed, decayKeeps, type Job } from '../../../src/cluster/balancing/job.ts';
+import { decideMigration, demandAt, ownMachine } from '../../../src/cluster/balancing/balance.ts';
+import { cost, type Machine, marginalCost, removeDemand, addDemand, releasedCost, scaleOf } from '../../../src/cluster/balancing/cost.ts';
+import { decayed, decayFactors, type Job } from '../../../src/cluster/balancing/job.ts';
 import { admit } from '../../../src/cluster/balancing/job-admission.ts';
-import { ratesFirst } from '../../../src/cluster/balancing/move-time.ts';
-import { machineOf, type NodeView, viewAgeMax, viewsOf } from '../../../src/cluster/balancing/node-view.ts';
-import { places } from '../../../src/cluster/balancing/placement.ts';
-import { type Decision, nothingUnderWay, type Own, type UnderWay } from '../../../src/cluster/balancing/situation.ts';
+import { initialRates } from '../../../src/cluster/balancing/migration-time.ts';
+import { machineOf, type NodeView, maxViewAgeMs, viewsOf } from '../../../src/cluster/balancing/node-view.ts';
+import { rankStartNodes } from '../../../src/cluster/balancing/placement.ts';
+import { type Decision, noPendingMigrations, type LocalNode, type PendingMigrations } from '../../../src/cluster/balancing/situation.ts';
 import { type AdminFlags, noFlags } from '../../../src/cluster/entry.ts';
-import { newTable } from '../../../src/cluster/members.ts';
+import { newMemberTable } from '../../../src/cluster/members.ts';
 import { facts } from '../facts.ts';
 
 const now = 1_000_000;
 const gib = 2 ** 30;
 const mib = 2 ** 20;
-const own: Own = {
+const own: LocalNode = {
   id: 1,
   flags: noFlags,
   cpus: 1,
@@ -24,7 +24,7 @@ const own: Own = {
   background: 0,
   memory: { total: 8 * gib, usable: 6 * gib },
   memoryPressure: 0,
-  rates: { ...ratesFirst, bandwidth: 1e8 },
+  rates: { ...initialRates, bandwidth: 1e8 },
 };
 
 function job(id: string, some: Partial<Job> = {}): Job {
@@ -39,15 +39,15 @@ function view(id: number, some: Partial<NodeView> = {}): NodeView {
 const flags = (...set: (keyof AdminFlags)[]): AdminFlags => ({ ...noFlags, ...Object.fromEntries(set.map((name) => [name, true])) });
 const said = (decision: Decision) => (decision.kind === 'move' ? `${decision.job} to ${decision.to}: ${decision.reason}` : decision.why);
 const two = [job('a'), job('b')];
-const underWay = (some: Partial<UnderWay>): UnderWay => ({ ...nothingUnderWay, ...some });
+const underWay = (some: Partial<PendingMigrations>): PendingMigrations => ({ ...noPendingMigrations, ...some });
 
-type Row = readonly [what: string, own: Partial<Own>, jobs: readonly Job[], views: readonly NodeView[], decision: string, underWay?: UnderWay];
+type Row = readonly [what: string, own: Partial<LocalNode>, jobs: readonly Job[], views: readonly NodeView[], decision: string, underWay?: PendingMigrations];
 
 function rule(name: string, rows: readonly Row[]): void {
   describe(name, () => {
-    for (const [what, some, jobs, views, decision, moves = nothingUnderWay] of rows) {
+    for (const [what, some, jobs, views, decision, moves = noPendingMigrations] of rows) {
       test(what, () => {
-        expect(said(decide({ ...own, ...some }, jobs, views, moves, now))).toBe(decision);
+        expect(said(decideMigration({ ...own, ...some }, jobs, views, moves, now))).toBe(decision);
       });
     }
   });
@@ -233,13 +233,13 @@ rule('jobs that stay', [
 ]);
 
 rule('the age of information', [
-  ['what is too old is not known', {}, two, [view(2, { age: viewAgeMax + 1 })], 'no-node'],
+  ['what is too old is not known', {}, two, [view(2, { age: maxViewAgeMs + 1 })], 'no-node'],
   ['of equals the freshest', {}, two, [view(2, { age: 3000 }), view(3, { age: 1000 })], 'b to 3: cost'],
   ['an old idle one is doubted where others are busy', {}, two, [view(2, { age: 29_000 }), view(3, { load: 300 }), view(4, { load: 300 })], 'settled'],
 ]);
 
 describe('views', () => {
-  const table = newTable('farm', 1, [2, 3, 4, 5, 6], 1, facts, 1000, 0);
+  const table = newMemberTable('farm', 1, [2, 3, 4, 5, 6], 1, facts, 1000, 0);
   for (const [id, state] of [
     [2, 'alive'],
     [3, 'dead'],
@@ -252,7 +252,7 @@ describe('views', () => {
     member.madeAt = 4000;
     member.facts = id === 5 ? { ...facts, measures: undefined } : facts;
   }
-  test('exist for live nodes that tell their load, not for dead, suspect, quiet ones and those that have left', () => {
+  test('exist for live nodes that report load, not for dead, suspect, quiet or departed ones', () => {
     expect(viewsOf(table, 5000).map(({ id, age }) => [id, age])).toEqual([[2, 1000]]);
   });
   test('offer less memory as they age', () => {
@@ -261,9 +261,9 @@ describe('views', () => {
 });
 
 test.each([
-  ['nodecay', decayKeeps.none, 1],
-  ['slowdecay', decayKeeps.slow, 0.975],
-  ['fastdecay', decayKeeps.fast, 0.926],
+  ['nodecay', decayFactors.none, 1],
+  ['slowdecay', decayFactors.slow, 0.975],
+  ['fastdecay', decayFactors.fast, 0.926],
 ])('%s keeps the expected part of the statistic of a job that has stopped computing', (_name, keep, left) => {
   expect(decayed(1, 0, keep)).toBe(left);
 });
@@ -288,7 +288,7 @@ test.each(admitRows)('admission: %s', (_what, some, jobs, moves, reason, verdict
 test("admission: a node's own job comes home, even if the node is blocked, full and busy", () => {
   const source: Machine = { id: 2, cpus: 1, speed: 10_000, wanted: 0, memory: own.memory };
   const offered = { job: job('n'), source, reason: 'bring', nodes: 3 } as const;
-  expect(admit({ ...own, flags: flags('block'), background: 9 }, two, nothingUnderWay, 2, offered)).toBeUndefined();
+  expect(admit({ ...own, flags: flags('block'), background: 9 }, two, noPendingMigrations, 2, offered)).toBeUndefined();
 });
 
 test.each([
@@ -296,11 +296,11 @@ test.each([
   ['elsewhere if this node is busy, cheapest first, here last', two, [view(2, { load: 50 }), view(3)], [3, 2, 1]],
   ['not on blocked nodes', two, [view(2, { flags: flags('block') }), view(3)], [3, 1]],
   ['on a faster one although this one is idle', [], [view(2, { speed: 40_000 })], [2, 1]],
-])('mosrun -b begins %s', (_what, jobs, views, order) => {
-  expect(places(own, jobs, job('new'), views, nothingUnderWay, now)).toEqual(order);
+])('mosrun -b starts %s', (_what, jobs, views, order) => {
+  expect(rankStartNodes(own, jobs, job('new'), views, noPendingMigrations, now)).toEqual(order);
 });
 
-describe('with any news about the nodes', () => {
+describe('with arbitrary node data', () => {
   const seldom = fc.nat(9).map((n) => n === 0);
   const someFlags = fc.record({ stay: seldom, lstay: seldom, block: fc.boolean(), quiet: seldom, nomfs: seldom, expel: seldom });
   const memory = fc
@@ -324,18 +324,18 @@ describe('with any news about the nodes', () => {
   const someOwn = fc.record({ flags: someFlags, cpus, speed, memory, background: fc.double({ min: 0, max: 8, noNaN: true }) });
   const situation = fc.tuple(someOwn, jobs, fc.tuple(someView(2), someView(3), someView(4)));
 
-  test('no job goes to a node that is unknown, too old or blocked, before its time, or where the cluster would cost more', () => {
+  test('no job migrates too early, at a net cost, or to an unknown, stale or blocked node', () => {
     const reasons = new Set<string>();
     fc.assert(
       fc.property(situation, ([some, all, views]) => {
         const self = { ...own, ...some };
-        const decision = decide(self, all, views, nothingUnderWay, now);
+        const decision = decideMigration(self, all, views, noPendingMigrations, now);
         if (decision.kind !== 'move') return;
         reasons.add(decision.reason);
         const chosen = all.find(({ id }) => id === decision.job)!;
         expect(decision.to).not.toBe(1);
         const target = views.find(({ id }) => id === decision.to);
-        if (decision.to !== chosen.home) expect([target!.flags.block, target!.flags.expel, target!.age <= viewAgeMax]).toEqual([false, false, true]);
+        if (decision.to !== chosen.home) expect([target!.flags.block, target!.flags.expel, target!.age <= maxViewAgeMs]).toEqual([false, false, true]);
         if (decision.reason === 'bring' || decision.reason === 'expel') {
           if (chosen.locked) expect(decision.to).toBe(chosen.home);
           return;
@@ -347,8 +347,8 @@ describe('with any news about the nodes', () => {
         const mean = views.reduce((total, { load }) => total + load, 0) / views.length;
         const here = ownMachine(self, all);
         const there = machineOf(target!, mean);
-        const scale = scaleOf(4, [here, ...views.filter(({ age }) => age <= viewAgeMax).map((one) => machineOf(one, mean))]);
-        const after = cost(minus(here, demandAt(chosen, 1)), scale) + cost(plus(there, demandAt(chosen, target!.id)), scale);
+        const scale = scaleOf(4, [here, ...views.filter(({ age }) => age <= maxViewAgeMs).map((one) => machineOf(one, mean))]);
+        const after = cost(removeDemand(here, demandAt(chosen, 1)), scale) + cost(addDemand(there, demandAt(chosen, target!.id)), scale);
         expect(after).toBeLessThan(cost(here, scale) + cost(there, scale));
       }),
       { numRuns: 2000, seed: 1 },
@@ -360,10 +360,10 @@ describe('with any news about the nodes', () => {
     fc.assert(
       fc.property(fc.double({ min: 0, max: 50, noNaN: true }), fc.double({ min: 0.01, max: 4, noNaN: true }), (wanted, cpu) => {
         const machine: Machine = { id: 1, cpus: 2, speed: 10_000, wanted, memory: own.memory };
-        const scale = scaleOf(100, [plus(machine, { cpu: 9, memory: 0 })]);
+        const scale = scaleOf(100, [addDemand(machine, { cpu: 9, memory: 0 })]);
         const demand = { cpu, memory: mib };
-        expect(marginal(plus(machine, demand), demand, scale)).toBeGreaterThan(marginal(machine, demand, scale));
-        expect(released(plus(machine, demand), demand, scale)).toBeCloseTo(marginal(machine, demand, scale), 6);
+        expect(marginalCost(addDemand(machine, demand), demand, scale)).toBeGreaterThan(marginalCost(machine, demand, scale));
+        expect(releasedCost(addDemand(machine, demand), demand, scale)).toBeCloseTo(marginalCost(machine, demand, scale), 6);
       }),
     );
   });

@@ -1,11 +1,11 @@
-// Tests the handshake of a move: no job is lost or doubled, whatever the network does.
+// Tests that the migration handshake never loses or duplicates a job.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { advance, busyWith, type MoveEffect, type MoveEvent, type MoveMessage, type Moves, noMoves } from '../../../src/cluster/balancing/handshake.ts';
-import type { Offered } from '../../../src/cluster/balancing/job-admission.ts';
+import { advanceHandshake, busyWith, type MoveEffect, type MoveEvent, type MoveMessage, type HandshakeState, initialHandshakeState } from '../../../src/cluster/balancing/handshake.ts';
+import type { JobOffer } from '../../../src/cluster/balancing/job-admission.ts';
 import { seeded } from '../../support/balance-simulation.ts';
 
-function offered(job: string): Offered {
+function offered(job: string): JobOffer {
   const source = { id: 1, cpus: 1, speed: 10_000, wanted: 2, memory: { total: 1, usable: 1 } };
   return { job: { id: job, home: 1, cpu: 1, memory: 0, traffic: { node: 1, ratio: 0 } }, source, reason: 'cost', nodes: 3 };
 }
@@ -14,7 +14,7 @@ const yes = () => undefined;
 const no = () => 'load' as const;
 
 /** Writes the effects of a step as words. */
-function words(effects: readonly MoveEffect[]): string {
+function formatEffects(effects: readonly MoveEffect[]): string {
   return effects
     .map((effect) =>
       effect.kind === 'send' ? `${effect.message.kind}${effect.message.kind === 'refuse' ? ` ${effect.message.why}` : ''}` : `(${effect.kind})`,
@@ -37,15 +37,15 @@ function messageOf(kind: MoveMessage['kind']): MoveMessage {
   return kind === 'refuse' ? { kind, move, why: 'late' } : { kind, move };
 }
 
-describe('a move', () => {
+describe('a migration', () => {
   /** Two nodes and the messages between them in order; returns what was done, source left, target right. */
   function play(steps: readonly (readonly [Side, MoveEvent | MoveMessage['kind'] | 'tick', number?])[], verdict: () => undefined | 'load' = yes): string[] {
-    let [source, target] = [noMoves(1, 7), noMoves(2, 7)];
+    let [source, target] = [initialHandshakeState(1, 7), initialHandshakeState(2, 7)];
     return steps.map(([side, what, at = 0]) => {
-      const step = advance(side === 'source' ? source : target, eventOf(side, what, verdict), at);
+      const step = advanceHandshake(side === 'source' ? source : target, eventOf(side, what, verdict), at);
       if (side === 'source') source = step.moves;
       else target = step.moves;
-      return `${side}: ${words(step.effects)}`;
+      return `${side}: ${formatEffects(step.effects)}`;
     });
   }
   const begin = ['source', { kind: 'offer', to: 2, offered: offered('j') }] as const;
@@ -100,29 +100,29 @@ describe('a move', () => {
     expect(play(steps, verdict).slice(-end.length)).toEqual(end);
   });
 
-  test('ends at the target too, if the network has lost both the transfer and the word that it is withdrawn', () => {
+  test('ends at the target even if both transfer and withdrawal are lost', () => {
     const lost = [...agreed, ['source', { kind: 'failed', to: 2 }]] as const;
     expect(play([...lost, ['target', 'tick', 9000], ['target', 'tick', 10_000], ['source', 'accept'], ['target', 'withdraw']]).slice(-4)).toEqual([
       ...['target: ', 'target: accept', 'source: withdraw', 'target: (drop)'],
     ]);
   });
-  test('is refused while another move goes the opposite way', () => {
-    const { moves } = advance(noMoves(2, 7), { kind: 'offer', to: 1, offered: offered('x') }, 0);
+  test('is refused during a migration in the opposite direction', () => {
+    const { moves } = advanceHandshake(initialHandshakeState(2, 7), { kind: 'offer', to: 1, offered: offered('x') }, 0);
     const message = { kind: 'offer', move: { from: 1, incarnation: 7, serial: 1 }, offered: offered('j') } as const;
-    expect(words(advance(moves, { kind: 'heard', from: 1, message, verdict: yes }, 0).effects)).toBe('refuse pair');
+    expect(formatEffects(advanceHandshake(moves, { kind: 'heard', from: 1, message, verdict: yes }, 0).effects)).toBe('refuse pair');
   });
-  test('is ignored if its messages come from another start of the agent, or in the name of another node', () => {
-    const { moves } = advance(noMoves(1, 8), { kind: 'offer', to: 2, offered: offered('j') }, 0);
+  test('is ignored if its messages come from another incarnation or node', () => {
+    const { moves } = advanceHandshake(initialHandshakeState(1, 8), { kind: 'offer', to: 2, offered: offered('j') }, 0);
     const old = { kind: 'accept', move: { from: 1, incarnation: 7, serial: 1 } } as const;
-    expect(advance(moves, { kind: 'heard', from: 2, message: old, verdict: yes }, 0).effects).toEqual([]);
+    expect(advanceHandshake(moves, { kind: 'heard', from: 2, message: old, verdict: yes }, 0).effects).toEqual([]);
     const foreign = { kind: 'offer', move: { from: 3, incarnation: 7, serial: 1 }, offered: offered('j') } as const;
-    expect(advance(moves, { kind: 'heard', from: 2, message: foreign, verdict: yes }, 0).effects).toEqual([]);
+    expect(advanceHandshake(moves, { kind: 'heard', from: 2, message: foreign, verdict: yes }, 0).effects).toEqual([]);
   });
 });
 
 /** Three nodes, four jobs, and every copy of them: `1` runs on node 1, `1>2` is frozen there on its way to 2, `2<1` has come from 1 and is frozen. */
-class World {
-  readonly nodes = new Map([1, 2, 3].map((id): [number, Moves] => [id, noMoves(id, 1)]));
+class HandshakeModel {
+  readonly nodes = new Map([1, 2, 3].map((id): [number, HandshakeState] => [id, initialHandshakeState(id, 1)]));
   readonly copies = new Map(['a', 'b', 'c', 'd'].map((job, i): [string, Set<string>] => [job, new Set([String((i % 3) + 1)])]));
   mail: { readonly from: number; readonly to: number; readonly message: MoveMessage }[] = [];
   transfers: { readonly from: number; readonly to: number; readonly job: string }[] = [];
@@ -130,7 +130,7 @@ class World {
   moved = 0;
 
   happen(id: number, event: MoveEvent): void {
-    const { moves, effects } = advance(this.nodes.get(id)!, event, this.now);
+    const { moves, effects } = advanceHandshake(this.nodes.get(id)!, event, this.now);
     this.nodes.set(id, moves);
     for (const effect of effects) this.carryOut(id, effect);
     for (const [job, copies] of this.copies) {
@@ -193,25 +193,25 @@ class World {
   }
 }
 
-/** Proposals, transfers that may break, ticks, and letters that are lost, doubled and late. */
-function disturb(world: World, random: () => number): void {
+/** Injects proposals, failing transfers, ticks, and lost, duplicate or late messages. */
+function disturb(environment: HandshakeModel, random: () => number): void {
   const some = (count: number) => Math.floor(random() * count);
   for (let step = 0; step < 300; step += 1) {
     const choice = some(100);
-    if (choice < 15) world.propose('abcd'[some(4)] ?? 'a', 1 + some(3));
-    else if (choice < 30) world.transfer(some(5) === 0);
-    else if (choice < 40) world.tick(1000 + some(3000));
-    else if (choice < 55) world.mail.splice(some(world.mail.length), 1);
-    else world.deliver(some(world.mail.length), some(5) === 0, some(6) === 0 ? no : yes);
+    if (choice < 15) environment.propose('abcd'[some(4)] ?? 'a', 1 + some(3));
+    else if (choice < 30) environment.transfer(some(5) === 0);
+    else if (choice < 40) environment.tick(1000 + some(3000));
+    else if (choice < 55) environment.mail.splice(some(environment.mail.length), 1);
+    else environment.deliver(some(environment.mail.length), some(5) === 0, some(6) === 0 ? no : yes);
   }
 }
 
-/** A network that carries everything, for long enough. */
-function settle(world: World): void {
+/** Delivers all messages until the nodes settle. */
+function settle(environment: HandshakeModel): void {
   for (let round = 0; round < 40; round += 1) {
-    while (world.mail.length > 0) world.deliver(0, false, yes);
-    while (world.transfers.length > 0) world.transfer(false);
-    world.tick(1000);
+    while (environment.mail.length > 0) environment.deliver(0, false, yes);
+    while (environment.transfers.length > 0) environment.transfer(false);
+    environment.tick(1000);
   }
 }
 
@@ -219,12 +219,12 @@ test('no job is lost or doubled, and each runs in the end, whatever is lost, dou
   let moved = 0;
   fc.assert(
     fc.property(fc.integer(), (seed) => {
-      const world = new World();
-      disturb(world, seeded(seed));
-      settle(world);
-      for (const copies of world.copies.values()) expect([...copies].join()).toMatch(/^\d$/);
-      for (const moves of world.nodes.values()) expect([1, 2, 3].filter((id) => busyWith(moves, id))).toEqual([]);
-      moved += world.moved;
+      const environment = new HandshakeModel();
+      disturb(environment, seeded(seed));
+      settle(environment);
+      for (const copies of environment.copies.values()) expect([...copies].join()).toMatch(/^\d$/);
+      for (const moves of environment.nodes.values()) expect([1, 2, 3].filter((id) => busyWith(moves, id))).toEqual([]);
+      moved += environment.moved;
     }),
     { numRuns: 150, seed: 1 },
   );

@@ -6,7 +6,7 @@ import { type Arrival, agesOfFreshest, ideal, randomArrivals, simulate } from '.
 const forty: readonly Arrival[] = Array.from({ length: 40 }, () => ({ at: 0, home: 1, work: 60_000, memory: 2 ** 26 }));
 const mean = (values: readonly number[]) => values.reduce((total, value) => total + value, 0) / values.length;
 
-test.each([1, 2, 3])('40 jobs that begin on one of %d nodes end within 10 % of the ideal, without ping-pong', (nodes) => {
+test.each([1, 2, 3])('40 jobs started on one of %d nodes finish within 10 % of the ideal, without ping-pong', (nodes) => {
   const { makespan, pingPongs, responses } = simulate({ nodes, seed: 3, arrivals: forty, policy: 'migrate' });
   const best = ideal(nodes, forty).makespan;
   expect(best).toBeCloseTo((40 * 60_000) / nodes, 3);
@@ -22,14 +22,14 @@ describe('jobs that come at random to 20 nodes', () => {
     const outcome = simulate({ nodes: 20, seed: 2, arrivals, policy, loss });
     return { ...outcome, over: mean(outcome.responses) / best };
   };
-  test('end late if they stay, and within 10 % of the ideal if they move', () => {
+  test('finish late without migration, and within 10 % of the ideal with it', () => {
     expect(over('none').over).toBeGreaterThan(1.3);
     const moved = over('migrate');
     expect(moved.over).toBeLessThan(1.1);
     expect(moved.pingPongs).toBe(0);
     expect(moved.migrations / arrivals.length).toBeLessThan(1.5);
   });
-  test('move less if they are placed as they begin', () => {
+  test('migrate less with initial placement', () => {
     const [placed, moved] = [over('place'), over('migrate')];
     expect(placed.over).toBeLessThan(1.05);
     expect(placed.migrations).toBeLessThan(moved.migrations);

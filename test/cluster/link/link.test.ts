@@ -9,9 +9,9 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { type Ipv4, ipv4 } from '../../../src/base/addresses.ts';
 import { duplexPair } from '../../../src/base/duplex-pair.ts';
 import { FarmError, WireError } from '../../../src/base/errors.ts';
-import { Asking } from '../../../src/cluster/link/asking.ts';
-import { decodeFrame, encodeFrame, frameBytesMax, frameReader } from '../../../src/cluster/link/frames.ts';
-import { admitted, formatIdentity, keyName, parseIdentity } from '../../../src/cluster/link/identity.ts';
+import { LinkRpcClient } from '../../../src/cluster/link/rpc-client.ts';
+import { decodeFrame, encodeFrame, maxFrameBytes, frameReader } from '../../../src/cluster/link/frames.ts';
+import { pskForCaller, formatIdentity, keyName, parseIdentity } from '../../../src/cluster/link/identity.ts';
 import { isChachaFaster } from '../../../src/cluster/link/suites.ts';
 import { type LinkOptions, type RunningLink, startLink } from '../../../src/cluster/link/tls-link.ts';
 
@@ -49,7 +49,7 @@ async function ask(link: RunningLink, node: number, text: string | Buffer = 'tex
   return (await buffer(stream)).toString('latin1');
 }
 
-/** Settles when a stream has ended, in order or not. */
+/** Resolves when a stream closes, cleanly or not. */
 function closed(stream: Duplex): Promise<void> {
   return new Promise((resolve) => stream.once('end', resolve).once('close', resolve));
 }
@@ -60,7 +60,7 @@ describe('a stream', () => {
     [true, false, 'TLS_CHACHA20_POLY1305_SHA256'],
     [false, true, 'TLS_CHACHA20_POLY1305_SHA256'],
     [true, true, 'TLS_CHACHA20_POLY1305_SHA256'],
-  ])('is encrypted as suits the weaker processor (ChaCha20 is better for the caller: %s, for the called node: %s)', async (caller, called, suite) => {
+  ])('uses the cipher that suits the slower CPU (caller prefers ChaCha20: %s, callee: %s)', async (caller, called, suite) => {
     const one = await start(1, { prefersChacha: caller });
     echo(await start(2, { prefersChacha: called }));
     const stream = await one.open(2, 'echo', {});
@@ -149,7 +149,7 @@ describe('a call', () => {
     await expect(one.call(2, 'absent', 0)).rejects.toMatchObject({ code: 'link.refused' });
   });
 
-  test('that breaks off in the middle has an error of its own', async () => {
+  test('that is interrupted has a distinct error', async () => {
     const one = await start(1);
     const two = await start(2);
     two.answer('end', async () => {
@@ -159,8 +159,8 @@ describe('a call', () => {
   });
 
   test('shares one connection with all other calls to the node, and waits for none of them', async () => {
-    const one = await start(1, { connectionsMax: 1 });
-    const two = await start(2, { connectionsMax: 1 });
+    const one = await start(1, { maxConnections: 1 });
+    const two = await start(2, { maxConnections: 1 });
     const held: (() => void)[] = [];
     two.answer('slow', (_from, body) => new Promise((resolve) => held.unshift(() => resolve(body))));
     two.answer('quick', async (_from, body) => body);
@@ -216,11 +216,11 @@ describe('a call', () => {
     vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] });
     try {
       const [near, far] = duplexPair();
-      const powerless = new Asking(near, 2, 1000, () => {});
-      far.resume(); // the node takes the question and stays silent
-      expect(await powerless.isThere()).toBe(true);
+      const powerless = new LinkRpcClient(near, 2, 1000, () => {});
+      far.resume(); // the node reads the request but never replies
+      expect(await powerless.isAlive()).toBe(true);
       await vi.advanceTimersByTimeAsync(5000);
-      const there = powerless.isThere();
+      const there = powerless.isAlive();
       await vi.advanceTimersByTimeAsync(1000);
       expect(await there).toBe(false);
       await expect(powerless.ask('x', 0)).rejects.toMatchObject({ code: 'link.down' });
@@ -229,9 +229,9 @@ describe('a call', () => {
     }
   });
 
-  test('with a question of more than 1 MiB is refused', async () => {
+  test('with a request over 1 MiB is refused', async () => {
     const one = await start(1);
-    await expect(one.call(1, 'x', 'x'.repeat(frameBytesMax))).rejects.toMatchObject({ code: 'link.large' });
+    await expect(one.call(1, 'x', 'x'.repeat(maxFrameBytes))).rejects.toMatchObject({ code: 'link.large' });
   });
 });
 
@@ -261,7 +261,7 @@ describe('keys', () => {
     ['do not admit a caller that claims to be this node', { from: 2, to: 2, key: name }, 2, false],
     ['do not admit a caller with an unknown key', { from: 1, to: 2, key: keyName(keyB) }, 1, false],
   ] as const)('%s', (_name, identity, at, welcome) => {
-    expect(admitted(identity, 2, at, [keyA]) !== undefined).toBe(welcome);
+    expect(pskForCaller(identity, 2, at, [keyA]) !== undefined).toBe(welcome);
     expect(parseIdentity(formatIdentity(identity))).toEqual(identity);
   });
 });
@@ -276,11 +276,11 @@ describe('hostile peers', () => {
     expect(refused).toContain('link.identity');
   });
 
-  test('a connection from a stranger is closed at once, and a silent connection after a while', async () => {
-    await start(2, { patience: 100 });
-    const stranger = connect({ port, host: '127.0.77.2', localAddress: '127.0.77.9' });
-    stranger.on('error', () => {});
-    await closed(stranger);
+  test('a connection from an unknown machine is closed at once, and an idle one after a timeout', async () => {
+    await start(2, { timeoutMs: 100 });
+    const unknownMachine = connect({ port, host: '127.0.77.2', localAddress: '127.0.77.9' });
+    unknownMachine.on('error', () => {});
+    await closed(unknownMachine);
     expect(refused).toEqual(['link.stranger']);
     const silent = connect({ port, host: '127.0.77.2', localAddress: '127.0.77.1' });
     silent.on('error', () => {}).resume();
@@ -289,7 +289,7 @@ describe('hostile peers', () => {
   });
 
   test('more connections than allowed are refused', async () => {
-    await start(2, { connectionsMax: 2 });
+    await start(2, { maxConnections: 2 });
     const sockets = Array.from({ length: 3 }, () => connect({ port, host: '127.0.77.2', localAddress: '127.0.77.1' }).on('error', () => {}));
     await Promise.race(sockets.map((socket) => closed(socket.resume())));
     expect(refused).toEqual(['link.many']);
@@ -307,7 +307,7 @@ describe('hostile peers', () => {
     expect(await ask(one, 2)).toContain('text');
   });
 
-  test('any bytes are a frame, more to come, or a WireError', () => {
+  test('arbitrary bytes yield a frame, a partial frame or a WireError', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         try {

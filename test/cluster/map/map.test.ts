@@ -21,7 +21,7 @@ function nodes(text: string): [number, string][] {
   return [...expandMap(parseMap(text).entries, new Map()).addresses];
 }
 
-describe('a map that is right', () => {
+describe('a valid map', () => {
   test.each([
     ['one node', '1 10.0.0.1 1', [[1, '10.0.0.1']]],
     [
@@ -88,7 +88,7 @@ describe('a map that is right', () => {
   });
 });
 
-describe('a map that is wrong', () => {
+describe('an invalid map', () => {
   test.each([
     ['4 1', 1, '"4 1" has 2 fields, not 3'],
     ['1', 1, '"1" has 1 field, not 3'],

@@ -37,7 +37,7 @@ describe('host names in the map', () => {
     expect(expand('5 n5 1').addresses.get(5)).toBe('10.0.0.5');
   });
 
-  test('that lead to 127.x only are refused with the remedy', () => {
+  test('that resolve only to 127.x are rejected with a hint', () => {
     expect(() => expand('# farm\n4 n4 1')).toThrow(
       expect.objectContaining({
         code: 'map.loopback',
@@ -47,7 +47,7 @@ describe('host names in the map', () => {
     );
   });
 
-  test('that nobody knows are refused with line and remedy', () => {
+  test('that do not resolve are rejected with line and hint', () => {
     expect(() => expand('9 n9 1')).toThrow(expect.objectContaining({ code: 'map.host', message: 'openmosix.map line 1: /etc/hosts has no address for n9' }));
   });
 

@@ -1,18 +1,17 @@
-// Every message between agents is read as it was sent, or refused with a WireError, whatever its bytes are.
-// The same holds for every record that an agent leaves to the next one.
+// Agent messages and handover records either round-trip or are rejected with a WireError.
 
 import { deserialize, serialize } from 'node:v8';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { readHomeStreams, readKeptStreams } from '../../../src/agent/jobs/job/kept-streams.ts';
+import { readHomeStreams, readSavedStreams } from '../../../src/agent/jobs/job/saved-streams.ts';
 import { FarmError, WireError } from '../../../src/base/errors.ts';
-import { readAnswer, readOpening, readQuestion } from '../../../src/cluster/messages/envelope.ts';
+import { readReplyFrame, readOpening, readRequestFrame } from '../../../src/cluster/messages/envelope.ts';
 import { readFilesHeader } from '../../../src/cluster/messages/files.ts';
 import { readSpec } from '../../../src/cluster/messages/job-spec.ts';
 import * as jobs from '../../../src/cluster/messages/jobs.ts';
-import { noWishes, readLuggage, readPositions } from '../../../src/cluster/messages/luggage.ts';
+import { defaultJobOptions, readJobMetadata, readPositions } from '../../../src/cluster/messages/job-metadata.ts';
 import { moveCall, readImagesHead, readMoveHeader, readPagesHeader, readProgress } from '../../../src/cluster/messages/moves.ts';
-import { readJobList, readJobQuestion, readMade } from '../../../src/cluster/messages/server/jobs.ts';
+import { readJobList, readJobRequest, readCheckpointSummary } from '../../../src/cluster/messages/server/jobs.ts';
 import { readControl, readJobEvent, readStreamsHeader } from '../../../src/cluster/messages/streams.ts';
 import { jobSpec } from '../../support/fake-engine.ts';
 import { versions } from '../../support/fake-node.ts';
@@ -24,13 +23,13 @@ const offered = {
   reason: 'cost',
   nodes: 3,
 };
-const luggage = {
+const jobMetadata = {
   moves: 2,
   used: 5.5,
   cpu: 1,
   dirtyRate: 0,
   left: [{ node: 2, ago: 17 }],
-  wishes: { ...noWishes, allowed: [1, 2], decay: { keep: 926, interval: 5 } },
+  wishes: { ...defaultJobOptions, allowed: [1, 2], decay: { keep: 926, interval: 5 } },
   recalled: false,
 };
 const job = '1-100-77';
@@ -38,7 +37,7 @@ const spec = jobSpec(1, 100, { limits: [{ resource: 'nofile', soft: 1024, hard: 
 const positions = { input: 1, inputEnded: true, output: 2, errors: 3, control: 4, events: 5 };
 const made = { number: 3, at: 1_700_000_000_000, bytes: 4096, node: 2 };
 const news = {
-  ...{ id: job, moves: 1, goingTo: 2, cpu: 1, memory: 5, used: 7, wishes: noWishes, holds: ['it rests'], attempts: 1, failure: 'x', thinks: 'settled' },
+  ...{ id: job, moves: 1, goingTo: 2, cpu: 1, memory: 5, used: 7, wishes: defaultJobOptions, holds: ['it rests'], attempts: 1, failure: 'x', thinks: 'settled' },
   ...{ unsaved: undefined, life: 0, obstacles: [{ code: 'socket', message: 'm', remedy: 'r' }] },
 };
 const listed = {
@@ -51,36 +50,36 @@ type Codec = readonly [name: string, read: (value: unknown) => unknown, value: u
 /** Messages in the form in which released agents send them: fields that are undefined do not arrive. */
 const codecs: readonly Codec[] = [
   ['the opening of a stream', readOpening, { purpose: 'move', header: { a: 1 } }],
-  ['a question', readQuestion, { number: 7, name: 'job.holds', body: { job } }],
-  ['an answer', readAnswer, { number: 7, code: 'job.unknown', message: 'this job has ended', hint: undefined }],
+  ['a question', readRequestFrame, { number: 7, name: 'job.holds', body: { job } }],
+  ['an answer', readReplyFrame, { number: 7, code: 'job.unknown', message: 'this job has ended', hint: undefined }],
   ['the header of a stream to files', readFilesHeader, { away: true }],
   ['a specification', readSpec, spec],
-  ['luggage', readLuggage, luggage],
+  ['luggage', readJobMetadata, jobMetadata],
   ['positions', readPositions, positions],
-  ['an offer', moveCall.question, { message: { kind: 'offer', move, offered }, versions, detail: undefined }],
-  ['a refusal', moveCall.question, { message: { kind: 'refuse', move, why: 'version' }, versions: undefined, detail: 'other kernel' }],
-  ['a return', moveCall.question, { message: { kind: 'returned', move }, versions: undefined, detail: undefined }],
-  ['the header of a move', readMoveHeader, { move, spec, luggage }],
+  ['an offer', moveCall.readRequest, { message: { kind: 'offer', move, offered }, versions, detail: undefined }],
+  ['a refusal', moveCall.readRequest, { message: { kind: 'refuse', move, why: 'version' }, versions: undefined, detail: 'other kernel' }],
+  ['a return', moveCall.readRequest, { message: { kind: 'returned', move }, versions: undefined, detail: undefined }],
+  ['the header of a move', readMoveHeader, { move, spec, luggage: jobMetadata }],
   ['the header of pages', readPagesHeader, { move }],
   ['the line before the images', readImagesHead, { positions, images: 100_000, unread: 0, large: [{ name: 'tmpfs-dev-51.tar.gz.img', bytes: 2 ** 32 }] }],
   ['progress', readProgress, { ok: false, code: 'job.immovable', why: 'because' }],
-  ['what a node holds', jobs.holdsCall.answer, { holds: 'given' }],
-  ['a home that knows the job', jobs.homeCall.answer, { known: true, where: 2 }],
-  ['a home that does not', jobs.homeCall.answer, { known: false }],
-  ['positions at home', jobs.positionsCall.answer, positions],
-  ['positions that the home does not have', jobs.positionsCall.answer, {}],
-  ['news', jobs.newsCall.question, { jobs: [news] }],
-  ['what a home does not know', jobs.newsCall.answer, { unknown: [job] }],
-  ['a request for a node', jobs.goCall.question, { job, to: 3 }],
-  ['a request for the best node', jobs.goCall.question, { job, to: 'balance' }],
-  ['why nothing was to be done', jobs.goCall.answer, { settled: 'it is best where it is' }],
-  ['a recall', jobs.recallCall.question, { job }],
-  ['a lock', jobs.lockCall.question, { job, locked: true }],
-  ['a start', jobs.startCall.question, { spec, options: luggage.wishes }],
-  ['a restart', jobs.restoreCall.question, { spec }],
-  ['a discard', jobs.discardCall.question, { job, home: 1 }],
-  ['a checkpoint to come', jobs.keepCall.question, { job, life: 0, from: undefined, made: undefined }],
-  ['a checkpoint', jobs.keepCall.question, { job, life: 1, from: { input: 3, control: 4 }, made: { number: 3, at: 4, bytes: 5 } }],
+  ['what a node holds', jobs.holdsCall.readReply, { holds: 'given' }],
+  ['a home that knows the job', jobs.homeCall.readReply, { known: true, where: 2 }],
+  ['a home that does not', jobs.homeCall.readReply, { known: false }],
+  ['positions at home', jobs.positionsCall.readReply, positions],
+  ['positions that the home does not have', jobs.positionsCall.readReply, {}],
+  ['news', jobs.jobStatusCall.readRequest, { jobs: [news] }],
+  ['what a home does not know', jobs.jobStatusCall.readReply, { unknown: [job] }],
+  ['a request for a node', jobs.migrateCall.readRequest, { job, to: 3 }],
+  ['a request for the best node', jobs.migrateCall.readRequest, { job, to: 'balance' }],
+  ['why nothing was to be done', jobs.migrateCall.readReply, { settled: 'it is best where it is' }],
+  ['a recall', jobs.recallCall.readRequest, { job }],
+  ['a lock', jobs.lockCall.readRequest, { job, locked: true }],
+  ['a start', jobs.startCall.readRequest, { spec, options: jobMetadata.wishes }],
+  ['a restart', jobs.restoreCall.readRequest, { spec }],
+  ['a discard', jobs.discardCall.readRequest, { job, home: 1 }],
+  ['a checkpoint to come', jobs.retainInputCall.readRequest, { job, life: 0, from: undefined, made: undefined }],
+  ['a checkpoint', jobs.retainInputCall.readRequest, { job, life: 1, from: { input: 3, control: 4 }, made: { number: 3, at: 4, bytes: 5 } }],
   [
     'the header of a job’s streams',
     readStreamsHeader,
@@ -90,9 +89,9 @@ const codecs: readonly Codec[] = [
   ['a size', readControl, { window: { columns: 80, rows: 24 } }],
   ['a stop', readJobEvent, { stopped: true }],
   ['an end', readJobEvent, { ended: { status: 137, cpuTime: 12.5 } }],
-  ['a question of the server', readJobQuestion, { ask: 'restart', job, node: 2 }],
+  ['a question of the server', readJobRequest, { ask: 'restart', job, node: 2 }],
   ['jobs for the server', readJobList, { jobs: [listed], more: false }],
-  ['a checkpoint for the server', readMade, made],
+  ['a checkpoint for the server', readCheckpointSummary, made],
 ];
 
 function offsets(): object {
@@ -105,7 +104,7 @@ function sent(value: unknown): unknown {
 }
 
 describe('a message', () => {
-  test.each(codecs)('%s is read as it was sent', (_name, read, value) => {
+  test.each(codecs)('%s round-trips', (_name, read, value) => {
     expect(read(sent(value))).toEqual(value);
   });
 
@@ -142,10 +141,10 @@ describe('the streams that one agent leaves to the next', () => {
     receives: { input: { used: 3, end: undefined, isEnded: false, rest: Buffer.from('in') } },
   };
   test.each<Codec>([
-    ['at the node of the job', readKeptStreams, { ...endpoint, isSure: true }],
+    ['at the node of the job', readSavedStreams, { ...endpoint, isSure: true }],
     ['at its home', readHomeStreams, { endpoint, orders: [{ signal: 'SIGINT' }], input: Buffer.from('typed'), ended: { status: 0, cpuTime: 1 } }],
     ['at its home before the job has connected', readHomeStreams, { endpoint: undefined, orders: [], input: Buffer.alloc(0), ended: undefined }],
-  ])('are read as they were kept, %s', (_where, read, value) => {
+  ])('round-trip, %s', (_where, read, value) => {
     expect(read(deserialize(serialize(value)))).toEqual(value);
     expect(() => read({ ...(value as object), orders: 'no', isSure: 1 })).toThrow(WireError);
   });

@@ -1,4 +1,4 @@
-// Tests the lease store in random lives, with restarts and clocks that are set, against the beliefs of its clients.
+// Checks the lease store against a client model, with random restarts and clock steps.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { silentLog } from '../../../src/base/log.ts';
 import type { ProbeVerdict } from '../../../src/base/network/probe.ts';
 import { type LeaseStore, openLeases } from '../../../src/dhcp/leases/lease-store.ts';
 import type { Prober } from '../../../src/dhcp/leases/prober.ts';
-import type { Pool } from '../../../src/dhcp/questions.ts';
+import type { Pool } from '../../../src/dhcp/callbacks.ts';
 import { claimFor, claimOf, leaseSeconds, testPool } from '../../support/leases.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'farm-leases-'));
@@ -44,7 +44,7 @@ interface Believed {
 
 let files = 0;
 
-class World {
+class Environment {
   /** The lease that each client believes to have. */
   readonly believed = new Map<number, Believed>();
   private readonly path = join(folder, String(files++));
@@ -92,10 +92,10 @@ class World {
         break;
       case 'release':
       case 'decline':
-        this.giveBack(step.client, step.do);
+        this.release(step.client, step.do);
         break;
       case 'overhear':
-        this.store.overheard(step.address, ipv4('10.11.0.2'));
+        this.store.recordForeignLease(step.address, ipv4('10.11.0.2'));
         break;
       case 'wait':
         this.truth += step.seconds * 1000;
@@ -144,7 +144,7 @@ class World {
     else this.believed.delete(who);
   }
 
-  private giveBack(who: number, how: 'release' | 'decline'): void {
+  private release(who: number, how: 'release' | 'decline'): void {
     const held = this.live(who);
     if (held === undefined) return;
     expect(this.store[how](claimFor(who, this.pool, held.address)), `${how} of a live lease`).toBe(true);
@@ -184,10 +184,10 @@ it.each([
 ])('no address is leased twice and no client has two, through restarts and clocks that are set back (%s)', async (_name, isProbing) => {
   await fc.assert(
     fc.asyncProperty(fc.array(operation, { minLength: 5, maxLength: 60 }), async (operations) => {
-      const world = new World(isProbing);
+      const environment = new Environment(isProbing);
       for (const step of operations) {
-        await world.run(step);
-        world.check();
+        await environment.run(step);
+        environment.check();
       }
     }),
     { numRuns: Number(process.env['LEASE_RUNS'] ?? 60) },

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Ipv4, ipv4 } from '../../../src/base/addresses.ts';
 import type { ProbeVerdict } from '../../../src/base/network/probe.ts';
-import { LeaseTable, quarantine } from '../../../src/dhcp/leases/lease-table.ts';
+import { LeaseTable, quarantineMs } from '../../../src/dhcp/leases/lease-table.ts';
 import { claimFor, claimOf, leaseSeconds, testPool } from '../../support/leases.ts';
 
 const noon = 1_800_000_000_000;
@@ -20,7 +20,7 @@ const probingTable = (): LeaseTable => new LeaseTable(() => true);
 describe('probing', () => {
   const pool = testPool('10.11.0.10-10.11.0.12');
 
-  it('goes before the first client, so that it need not wait', () => {
+  it('runs before the first client arrives, so that it need not wait', () => {
     const table = probingTable();
     table.prepare(pool, noon);
     expect(answerProbes(table, noon)).toEqual(['10.11.0.10', '10.11.0.11', '10.11.0.12']);
@@ -28,7 +28,7 @@ describe('probing', () => {
     expect(table.takeProbes()).toEqual([]);
   });
 
-  it('lets a client wait that comes before the verdict', () => {
+  it('delays a client that arrives before the result', () => {
     const table = probingTable();
     expect(table.offer(claimOf(1, pool), noon).kind).toBe('wait');
     expect(table.offer(claimOf(2, pool), noon).kind).toBe('wait');
@@ -36,15 +36,15 @@ describe('probing', () => {
     expect([1, 2].map((client) => table.offer(claimOf(client, pool), noon + 1000))).toMatchObject([{ address: '10.11.0.10' }, { address: '10.11.0.11' }]);
   });
 
-  it('keeps an address out at which somebody answers, for a while, and tells it', () => {
+  it('quarantines and reports an address that responds', () => {
     const table = probingTable();
     table.prepare(pool, noon);
     answerProbes(table, noon, (address) => (address === '10.11.0.10' ? { kind: 'answered' } : silent));
     expect(table.takeConflicts()).toMatchObject([{ address: '10.11.0.10', reason: 'answers' }]);
     expect(table.offer(claimOf(1, pool), noon)).toMatchObject({ address: '10.11.0.11' });
     expect(table.offer(claimOf(2, pool, { wanted: ipv4('10.11.0.10') }), noon)).toMatchObject({ address: '10.11.0.12' });
-    expect(table.offer(claimOf(3, pool), noon + quarantine).kind).toBe('wait');
-    expect(answerProbes(table, noon + quarantine)).toContain('10.11.0.10');
+    expect(table.offer(claimOf(3, pool), noon + quarantineMs).kind).toBe('wait');
+    expect(answerProbes(table, noon + quarantineMs)).toContain('10.11.0.10');
   });
 
   it('is not needed for a client that had the address', () => {
@@ -57,7 +57,7 @@ describe('probing', () => {
     expect(table.takeProbes()).toEqual([]);
   });
 
-  it('is done for the address that a client wishes', () => {
+  it('covers a requested address', () => {
     const table = probingTable();
     const wide = testPool('10.11.0.0-10.11.255.255');
     table.prepare(wide, noon);
@@ -68,12 +68,12 @@ describe('probing', () => {
     expect(table.offer(wish, noon + 1000)).toMatchObject({ address: '10.11.200.1' });
   });
 
-  it('does not count for ever', () => {
+  it('results expire', () => {
     const table = probingTable();
     table.prepare(pool, noon);
     answerProbes(table, noon);
-    expect(table.offer(claimOf(1, pool), noon + quarantine).kind).toBe('wait');
-    expect(answerProbes(table, noon + quarantine)).toHaveLength(3);
+    expect(table.offer(claimOf(1, pool), noon + quarantineMs).kind).toBe('wait');
+    expect(answerProbes(table, noon + quarantineMs)).toHaveLength(3);
   });
 
   it('that could not be done leaves the address as it was', () => {
@@ -96,7 +96,7 @@ describe('probing', () => {
     expect(table.book.list(later)[0]).toMatchObject({ address: '10.11.0.10', state: 'leased' });
   });
 
-  it('is bounded, and stops nobody in a flood: what cannot be probed in time is given unprobed', () => {
+  it('is bounded: under a flood, addresses are leased unprobed', () => {
     const table = probingTable();
     const wide = testPool('10.11.0.0-10.11.255.255');
     const kinds = new Map<string, number>();

@@ -53,7 +53,7 @@ function open(path: string, at = noon): Opened {
 const join1 = (store: LeaseStore, client: number) => store.offer(claimOf(client, pool, { rapid: true }));
 
 describe('the lease journal', () => {
-  it('cut at any byte of its tail has every lease that was whole, and no address goes to two', async () => {
+  it('keeps all complete leases without duplicates when truncated at any byte', async () => {
     const path = newPath();
     const { store } = open(path);
     for (let client = 0; client < 12; client++) join1(store, client);
@@ -68,14 +68,14 @@ describe('the lease journal', () => {
       const again = open(cut).store;
       const leased = again.list().filter(({ state }) => state === 'leased');
       expect(leased).toHaveLength(lines === 14 ? 10 : lines === 13 ? 11 : lines);
-      const stranger = join1(again, 99);
-      expect(leased.map(({ address }) => address)).not.toContain(stranger.kind === 'address' ? stranger.address : undefined);
+      const unknownMachine = join1(again, 99);
+      expect(leased.map(({ address }) => address)).not.toContain(unknownMachine.kind === 'address' ? unknownMachine.address : undefined);
       await again.close();
       rmSync(cut);
     }
   });
 
-  it('is rewritten when it has grown to four times what it says, and says the same', async () => {
+  it('is compacted without loss at four times its live size', async () => {
     const path = newPath();
     const { store, pass } = open(path);
     for (let client = 0; client < 500; client++) join1(store, client);
@@ -94,7 +94,7 @@ describe('the lease journal', () => {
     expect(open(path, noon + 30 * 60_000).store.list()).toEqual(last);
   });
 
-  it('that is rewritten while clients come, go and move says what is in memory', async () => {
+  it('matches memory after compaction with concurrent changes', async () => {
     const path = newPath();
     const { store, pass } = open(path);
     const given = (client: number): string | undefined => {
@@ -142,7 +142,7 @@ describe('the lease journal', () => {
     ).toEqual(leased);
   });
 
-  it('keeps in mind what was declined, released and never ends', async () => {
+  it('persists declined, released and infinite leases', async () => {
     const path = newPath();
     const { store } = open(path);
     join1(store, 1);
@@ -174,7 +174,7 @@ describe('the lease journal', () => {
     expect(store.list().map(({ until }) => until)).toEqual(ends);
   });
 
-  it('that is damaged says so with the line', () => {
+  it('reports corruption with the line', () => {
     const path = newPath();
     for (const line of ['{', '7', '{"lease":"10.11.0.300","net":"main","key":"01","at":1,"end":2}', '{"lease":"10.11.0.30","net":"main","at":1,"end":2}']) {
       writeFileSync(path, `{"lease":"10.11.0.10","net":"main","key":"0152","at":1,"end":null}\n${line}\n`);
@@ -183,7 +183,7 @@ describe('the lease journal', () => {
     }
   });
 
-  it('that is not there has no leases', () => {
+  it('has no leases if missing', () => {
     expect(readLeases(newPath(), noon)).toEqual([]);
   });
 });

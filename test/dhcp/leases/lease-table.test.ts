@@ -1,8 +1,8 @@
 // Tests the rules of dynamic leases (RFC 2131 section 4.3) in virtual time.
 import { describe, expect, it } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
-import { LeaseTable, offerHold, quarantine } from '../../../src/dhcp/leases/lease-table.ts';
-import type { Pool } from '../../../src/dhcp/questions.ts';
+import { LeaseTable, offerHoldMs, quarantineMs } from '../../../src/dhcp/leases/lease-table.ts';
+import type { Pool } from '../../../src/dhcp/callbacks.ts';
 import { claimFor, claimOf, leaseSeconds, testPool } from '../../support/leases.ts';
 
 const noon = 1_800_000_000_000;
@@ -30,7 +30,7 @@ describe('an address is chosen', () => {
     expect(given).toEqual(['10.11.0.11', '10.11.0.13', '10.11.0.11', '10.11.0.14', '10.11.0.13']);
   });
 
-  it('as the client wishes, if it is free and in the pool', () => {
+  it('as requested, if free and in the pool', () => {
     const table = newTable();
     const wished = (client: number, wanted: string) => table.offer(claimOf(client, pool, { wanted: ipv4(wanted) }), noon);
     expect(wished(1, '10.11.0.17')).toMatchObject({ address: '10.11.0.17' });
@@ -58,7 +58,7 @@ describe('an address is chosen', () => {
     expect(lease(table, 1, pool, noon + 9 * leaseEnd)).toBe('10.11.0.11');
   });
 
-  it('never used before longest unused, and not at all when all are in use', () => {
+  it('from unused ones first, then least recently used, and not from a full pool', () => {
     const small = testPool('10.11.0.20-10.11.0.23');
     const table = newTable();
     for (const [client, at] of [3, 1, 2].entries()) lease(table, client, small, noon + at);
@@ -87,23 +87,23 @@ describe('an offer', () => {
     const table = newTable();
     table.offer(claimOf(1, pool), noon);
     expect(table.offer(claimOf(2, pool), noon)).toMatchObject({ address: '10.11.0.11' });
-    expect(table.offer(claimOf(1, pool), noon + offerHold - 1)).toMatchObject({ address: '10.11.0.10' });
-    expect(table.offer(claimOf(3, pool), noon + offerHold)).toMatchObject({ address: '10.11.0.11' });
+    expect(table.offer(claimOf(1, pool), noon + offerHoldMs - 1)).toMatchObject({ address: '10.11.0.10' });
+    expect(table.offer(claimOf(3, pool), noon + offerHoldMs)).toMatchObject({ address: '10.11.0.11' });
   });
 
-  it('is as good as new to whom it was made, until somebody else takes it', () => {
+  it('stays valid for its client until another takes the address', () => {
     const table = newTable();
     table.offer(claimOf(1, pool), noon);
-    expect(table.request(claimFor(1, pool, ipv4('10.11.0.10')), noon + offerHold + 1)).toMatchObject({ kind: 'granted', seconds: leaseSeconds });
+    expect(table.request(claimFor(1, pool, ipv4('10.11.0.10')), noon + offerHoldMs + 1)).toMatchObject({ kind: 'granted', seconds: leaseSeconds });
   });
 
-  it('of a flood does not keep a pool from those who mean it', () => {
+  it('to a flood does not starve real clients', () => {
     const table = newTable();
-    for (let stranger = 100; stranger < 50_100; stranger++) table.offer(claimOf(stranger, pool), noon);
+    for (let unknownMachine = 100; unknownMachine < 50_100; unknownMachine++) table.offer(claimOf(unknownMachine, pool), noon);
     const offer = table.offer(claimOf(1, pool), noon);
     expect(offer.kind).toBe('address');
     const address = offer.kind === 'address' ? offer.address : ipv4('0.0.0.0');
-    for (let stranger = 100; stranger < 5_100; stranger++) table.offer(claimOf(stranger, pool), noon);
+    for (let unknownMachine = 100; unknownMachine < 5_100; unknownMachine++) table.offer(claimOf(unknownMachine, pool), noon);
     expect(table.request(claimFor(1, pool, address), noon)).toMatchObject({ kind: 'granted' });
     const late = [...Array(4000).keys()].map((index) => table.request(claimFor(100 + index, pool, address), noon).kind);
     expect(new Set(late)).toEqual(new Set(['refused']));
@@ -119,7 +119,7 @@ describe('an offer', () => {
     expect(table.book.list(noon)).toMatchObject([{ address: '10.11.0.10', state: 'leased' }]);
   });
 
-  it('to BOOTP is a lease without end', () => {
+  it('to BOOTP is an infinite lease', () => {
     const table = newTable();
     const bootp = claimOf(1, { ...pool, leaseSeconds: Number.POSITIVE_INFINITY }, { rapid: true });
     expect(table.offer(bootp, noon)).toMatchObject({ seconds: Number.POSITIVE_INFINITY });
@@ -135,7 +135,7 @@ describe('an offer', () => {
 describe('a REQUEST', () => {
   const pool = testPool('10.11.0.10-10.11.0.19', { reserved: ['10.11.0.12'], subnet: '10.11.0.1/24' });
   /** Client 2 had .10 until now, so client 1 has the next, .11; client 3 was offered .13. */
-  function world(): LeaseTable {
+  function environment(): LeaseTable {
     const table = newTable();
     lease(table, 2, pool, noon - leaseEnd);
     lease(table, 1, pool, noon);
@@ -159,18 +159,18 @@ describe('a REQUEST', () => {
     [9, '192.168.1.10', 'refused', 'of another network'],
   ];
   it.each(cases)('of client %i for %s is %s: %s', (client, address, kind) => {
-    expect(world().request(claimFor(client, pool, ipv4(address)), noon + 1).kind).toBe(kind);
+    expect(environment().request(claimFor(client, pool, ipv4(address)), noon + 1).kind).toBe(kind);
   });
 
   it('is refused when farm.yaml has taken its address out of the network', () => {
-    const table = world();
+    const table = environment();
     const moved = testPool('10.12.0.10-10.12.0.19', { subnet: '10.12.0.1/24' });
     expect(table.request(claimFor(1, moved, ipv4('10.11.0.11')), noon).kind).toBe('refused');
     expect(lease(table, 1, moved, noon)).toBe('10.12.0.10');
   });
 
   it('is refused when farm.yaml has given its address to a registered machine, and is answered with another', () => {
-    const table = world();
+    const table = environment();
     const changed = testPool('10.11.0.10-10.11.0.19', { reserved: ['10.11.0.11'], subnet: '10.11.0.1/24' });
     expect(table.request(claimFor(1, changed, ipv4('10.11.0.11')), noon)).toEqual({ kind: 'refused', why: '10.11.0.11 belongs to a registered machine' });
     expect(lease(table, 1, changed, noon)).toBe('10.11.0.12');
@@ -216,7 +216,7 @@ describe('an address that is given back', () => {
   const pool = testPool('10.11.0.10-10.11.0.10');
   const address = ipv4('10.11.0.10');
 
-  it('by RELEASE is free, and kept in mind for its owner', () => {
+  it('by RELEASE is free, but remembered for its owner', () => {
     const table = newTable();
     lease(table, 1, pool, noon);
     expect(table.release(claimFor(2, pool, address), noon)).toBe(false);
@@ -228,19 +228,19 @@ describe('an address that is given back', () => {
     expect(lease(table, 2, pool, noon + 3)).toBe(address);
   });
 
-  it('by DECLINE rests for a bounded time, is nobody’s, and is told once', () => {
+  it('by DECLINE is quarantined for a time, unassigned, and reported once', () => {
     const table = newTable();
     lease(table, 1, pool, noon);
     expect(table.decline(claimFor(2, pool, address), noon)).toBe(false);
     expect(table.decline(claimFor(1, pool, address), noon)).toBe(true);
     expect(table.decline(claimFor(1, pool, address), noon)).toBe(false);
     expect(table.takeConflicts()).toMatchObject([{ address, network: 'main', reason: 'declined', by: '52:54:00:00:00:01' }]);
-    expect(lease(table, 1, pool, noon + quarantine - 1)).toBeUndefined();
+    expect(lease(table, 1, pool, noon + quarantineMs - 1)).toBeUndefined();
     expect(table.request(claimFor(1, pool, address), noon + 1)).toEqual({ kind: 'unknown' });
-    expect(lease(table, 1, pool, noon + quarantine)).toBe(address);
+    expect(lease(table, 1, pool, noon + quarantineMs)).toBe(address);
   });
 
-  it('by DECLINE of an offer rests too', () => {
+  it('by DECLINE of an offer is quarantined too', () => {
     const table = newTable();
     table.offer(claimOf(1, pool), noon);
     expect(table.decline(claimFor(1, pool, address), noon)).toBe(true);
@@ -254,17 +254,17 @@ describe('an address that another server gives away', () => {
   it('is not offered for a while, also beyond those that were used yet', () => {
     const table = newTable();
     table.prepare(pool, noon);
-    table.overheard(ipv4('10.11.0.11'), server2, noon);
-    table.overheard(ipv4('10.99.0.1'), server2, noon);
+    table.recordForeignLease(ipv4('10.11.0.11'), server2, noon);
+    table.recordForeignLease(ipv4('10.99.0.1'), server2, noon);
     expect(table.takeConflicts()).toMatchObject([{ address: '10.11.0.11', reason: 'elsewhere', by: server2 }]);
     expect([1, 2].map((client) => lease(table, client, pool, noon))).toEqual(['10.11.0.10', undefined]);
-    expect(lease(table, 2, pool, noon + quarantine)).toBe('10.11.0.11');
+    expect(lease(table, 2, pool, noon + quarantineMs)).toBe('10.11.0.11');
   });
 
   it('is not taken from the client that has it from us', () => {
     const table = newTable();
     lease(table, 1, pool, noon);
-    table.overheard(ipv4('10.11.0.10'), server2, noon + 1);
+    table.recordForeignLease(ipv4('10.11.0.10'), server2, noon + 1);
     expect(table.request(claimFor(1, pool, ipv4('10.11.0.10')), noon + 10_000).kind).toBe('granted');
   });
 });

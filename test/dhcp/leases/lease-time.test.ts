@@ -43,7 +43,7 @@ describe('lease time', () => {
     expect(leaseNow(startLeaseTime(noon + hour, 0, noon))).toBe(noon + hour);
   });
 
-  it('goes on where the journal ends if the clock has been set back meanwhile', () => {
+  it('resumes from the journal if the clock was set back', () => {
     expect(leaseNow(startLeaseTime(noon - year, 0, noon))).toBe(noon);
   });
 

@@ -5,7 +5,7 @@ import { parseFarm } from '../../../src/farm/config/config.ts';
 
 const farm = (text: string) => parseFarm(`name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n${text}`, '/f');
 
-function complaint(text: string): string {
+function errorText(text: string): string {
   try {
     farm(text);
   } catch (error) {
@@ -48,7 +48,7 @@ describe('users of farm.yaml', () => {
     ['users: { ann: { uid: 1001 } }\ngroups: { all: { gid: 1001 } }', 'users.ann: gid 1001 belongs to group all already'],
     ['groups: { a: { gid: 2000 }, b: { gid: 2000 } }', 'groups.b.gid: gid 2000 belongs to group a already'],
   ])('%s is refused', (text, message) => {
-    expect(complaint(text)).toContain(message);
+    expect(errorText(text)).toContain(message);
   });
 });
 
@@ -72,6 +72,6 @@ nodes:
     ['{ gateways: 3 }', 'at most 2'],
     ['{ sped: 1 }', '(did you mean speed?)'],
   ])('%s is refused', (value, message) => {
-    expect(complaint(`profiles: { default: { openmosix: ${value} } }`)).toContain(message);
+    expect(errorText(`profiles: { default: { openmosix: ${value} } }`)).toContain(message);
   });
 });

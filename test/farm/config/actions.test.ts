@@ -8,10 +8,10 @@ import { systemClock } from '../../../src/base/clock.ts';
 import { FarmError } from '../../../src/base/errors.ts';
 import { type Log, silentLog } from '../../../src/base/log.ts';
 import { startHttpServer } from '../../../src/boot/http/server.ts';
-import { type ActionEvent, actionNow, afterEvent, attemptSilence, nothingOrdered, type OrderedActions } from '../../../src/farm/config/actions.ts';
+import { type ActionEvent, actionNow, applyActionEvent, bootAttemptTimeoutMs, noRequestedActions, type RequestedActions } from '../../../src/farm/config/actions.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 import { indexFarm } from '../../../src/farm/config/registry.ts';
-import { giveCommand, listActions } from '../../../src/farm/machines/action-orders.ts';
+import { submitActionCommand, listActions } from '../../../src/farm/machines/action-commands.ts';
 import { type ActionCommand, appendCommand, BootActions, parseActionCommand, readActions } from '../../../src/farm/machines/action-store.ts';
 import type { Published } from '../../../src/farm/published/live.ts';
 
@@ -21,14 +21,14 @@ const menu: ActionEvent = { kind: 'menu' };
 const began: ActionEvent = { kind: 'began' };
 const running: ActionEvent = { kind: 'running' };
 
-/** Runs events a second apart; what each menu said, and what is ordered at the end. */
-function play(events: readonly ActionEvent[], step = 1000): { menus: (string | undefined)[]; ordered: OrderedActions } {
-  let ordered = nothingOrdered;
+/** Runs events a second apart. Returns each menu's action and the action pending at the end. */
+function play(events: readonly ActionEvent[], step = 1000): { menus: (string | undefined)[]; ordered: RequestedActions } {
+  let ordered = noRequestedActions;
   const menus: (string | undefined)[] = [];
   let now = 1_000_000;
   for (const event of events) {
     now += step;
-    ordered = afterEvent(ordered, event, now);
+    ordered = applyActionEvent(ordered, event, now);
     if (event.kind === 'menu') menus.push(actionNow(ordered, now));
   }
   return { menus, ordered };
@@ -60,9 +60,9 @@ describe('the action of a boot', () => {
   it('begins a new attempt if the last menu is long ago, even if no ROM was seen', () => {
     const { ordered } = play([once('shell'), menu]);
     const at = ordered.attempt?.seen ?? 0;
-    expect(actionNow(ordered, at + attemptSilence)).toBe('shell');
-    expect(actionNow(ordered, at + attemptSilence + 1)).toBeUndefined();
-    expect(afterEvent(ordered, menu, at + attemptSilence + 1)).toEqual({});
+    expect(actionNow(ordered, at + bootAttemptTimeoutMs)).toBe('shell');
+    expect(actionNow(ordered, at + bootAttemptTimeoutMs + 1)).toBeUndefined();
+    expect(applyActionEvent(ordered, menu, at + bootAttemptTimeoutMs + 1)).toEqual({});
   });
 
   it('stays in the same attempt when the clock is set back', () => {
@@ -77,13 +77,13 @@ describe('one-shot actions, in any order of events', () => {
   it('are given to one attempt each at most, and to exactly one if an attempt follows', () => {
     fc.assert(
       fc.property(fc.array(anyEvent, { maxLength: 40 }), (events) => {
-        let ordered = nothingOrdered;
-        let armed = 0; // one-shot orders that replaced nothing
+        let ordered = noRequestedActions;
+        let armed = 0; // one-shot actions that replaced nothing
         let given = 0; // attempts that began with one
         let dropped = 0;
         events.forEach((event, index) => {
           const before = ordered;
-          ordered = afterEvent(ordered, event, index);
+          ordered = applyActionEvent(ordered, event, index);
           if (event.kind === 'order' && event.order.once && before.once === undefined) armed += 1;
           if (event.kind === 'order' && !event.order.once && event.order.action === 'default' && before.once !== undefined) dropped += 1;
           if (event.kind === 'menu' && before.attempt === undefined && ordered.attempt !== undefined) given += 1;
@@ -100,11 +100,11 @@ describe('one-shot actions, in any order of events', () => {
         fc.array(anyEvent, { maxLength: 20 }),
         fc.array(fc.constantFrom(menu, once('memtest'), always('local')), { maxLength: 10 }),
         (past, within) => {
-          const first = afterEvent(play(past).ordered, once('shell'), 0);
-          const taken = afterEvent(afterEvent(first, began, 0), menu, 0);
+          const first = applyActionEvent(play(past).ordered, once('shell'), 0);
+          const taken = applyActionEvent(applyActionEvent(first, began, 0), menu, 0);
           let ordered = taken;
           for (const event of within) {
-            ordered = afterEvent(ordered, event, 1);
+            ordered = applyActionEvent(ordered, event, 1);
             expect(actionNow(ordered, 1)).toBe('shell');
           }
         },
@@ -143,7 +143,7 @@ function opened(log: Log = silentLog, published = withNodes({ n1: pc1, n2: pc2, 
 
 const command = (id: string, action: ActionCommand['action'], once: boolean, nodes: string[] = [pc1]): ActionCommand => ({ id, nodes, action, once });
 
-/** Orders a shell once; how many attempts got it. Every menu of an attempt that has it must say it again. */
+/** Requests a one-shot shell and returns how many attempts got it. All menus of one attempt must agree. */
 async function countAttempts(events: readonly string[]): Promise<number> {
   let actions = opened();
   const shell = command('one', 'shell', true);
@@ -207,7 +207,7 @@ describe('the journal of boot actions', () => {
     await actions.close();
   });
 
-  it('gets no line for nodes without orders', async () => {
+  it('has no entry for nodes without actions', async () => {
     const actions = opened();
     for (const node of ['n1', 'n2', 'n3']) {
       actions.note(node, 'began', 1);
@@ -260,7 +260,7 @@ describe('the journal of boot actions', () => {
   );
 });
 
-describe('an order for a machine', () => {
+describe('a pending boot action', () => {
   const newPc = '52:54:00:00:00:99';
 
   it('does not go to another machine that gets the name while the server runs', async () => {
@@ -313,11 +313,11 @@ describe('an order for a machine', () => {
 
 describe('farm boot', () => {
   it('writes to the journal when no server runs', async () => {
-    await giveCommand(farm, command('one', 'shell', true), 1);
+    await submitActionCommand(farm, command('one', 'shell', true), 1);
     expect(await listActions(farm)).toEqual({ [pc1]: { once: 'shell' } });
   });
 
-  it('passes the order to a running server, which knows it at once', async () => {
+  it('takes effect at once on a running server', async () => {
     const actions = opened();
     const server = await startHttpServer({
       socketPath: join(farm, 'state/control.sock'),
@@ -328,7 +328,7 @@ describe('farm boot', () => {
       log: silentLog,
       clock: systemClock,
     });
-    await giveCommand(farm, command('one', 'local', false, [pc1, pc2]), 1);
+    await submitActionCommand(farm, command('one', 'local', false, [pc1, pc2]), 1);
     expect(actions.current('n2', 2)).toBe('local');
     expect(await listActions(farm)).toEqual({ [pc1]: { standing: 'local' }, [pc2]: { standing: 'local' } });
     await server.close();

@@ -1,4 +1,4 @@
-// Reading farm.yaml: defaults, and the place and text of every complaint.
+// Tests farm.yaml defaults, and the location and text of validation errors.
 import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import { FarmError } from '../../../src/base/errors.ts';
@@ -19,7 +19,7 @@ nodes:
   n2: { id: 2, mac: 52-54-00-12-34-57, ip: 10.11.0.11 }
 `;
 
-function complaint(text: string): string {
+function errorText(text: string): string {
   try {
     parseFarm(text, '/f');
   } catch (error) {
@@ -58,7 +58,7 @@ describe('farm.yaml', () => {
     ]);
   });
 
-  it('takes one card of a node or several', () => {
+  it('accepts one or more NICs per node', () => {
     const nodes = (macs: string) => parseFarm(good.replace('52-54-00-12-34-57', macs), '/f').nodes.map(({ mac, otherMacs }) => [mac, otherMacs]);
     expect(nodes('["52:54:00:12:34:57", 5254.0012.3458, "52:54:00:12:34:57"]')[1]).toEqual(['52:54:00:12:34:57', ['52:54:00:12:34:58']]);
     expect(nodes('[52-54-00-12-34-57]')[1]).toEqual(['52:54:00:12:34:57', undefined]);
@@ -188,18 +188,18 @@ describe('farm.yaml', () => {
       'options: { ntp-servers: 10.11.0.1, 42: 10.11.0.2 }\ndomain:',
       /options.ntp-servers: option 42 is here twice: 42 is the same/,
     ],
-  ])('with %s is refused with its place', (_what, from, to, expected) => {
+  ])('with %s is rejected with the location', (_what, from, to, expected) => {
     expect(good).toContain(from);
-    expect(complaint(good.replace(from, to))).toMatch(expected);
+    expect(errorText(good.replace(from, to))).toMatch(expected);
   });
 
-  it('lists every complaint at once', () => {
-    expect(complaint(good.replace('id: 2', 'id: 1').replace('10.11.0.11 }', '10.12.0.11 }')).split('\n')).toHaveLength(2);
+  it('lists all errors at once', () => {
+    expect(errorText(good.replace('id: 2', 'id: 1').replace('10.11.0.11 }', '10.12.0.11 }')).split('\n')).toHaveLength(2);
   });
 
-  it('lists no more than 40 complaints', () => {
+  it('lists at most 40 errors', () => {
     const nodes = Array.from({ length: 3000 }, (_, index) => `  m${index}: { id: 1, mac: "52:54:00:12:34:56", ip: 10.11.0.10 }\n`).join('');
-    const said = complaint(good + nodes).split('\n');
+    const said = errorText(good + nodes).split('\n');
     expect(said).toHaveLength(41);
     expect(said.at(-1)).toBe(`and ${9000 - 40} more`);
   });
@@ -237,7 +237,7 @@ describe('a damaged farm.yaml', () => {
   );
   const change = fc.tuple(fc.nat(rich.length), fc.nat(12), piece);
 
-  it('is refused in words, wherever the damage is', () => {
+  it('is rejected with a message, wherever the damage is', () => {
     fc.assert(
       fc.property(fc.array(change, { minLength: 1, maxLength: 4 }), (changes) => {
         let text = rich;
@@ -286,7 +286,7 @@ describe('a network behind a relay', () => {
     expect(farm.nodes[1]?.network.name).toBe('lab2');
   });
 
-  it('may stand before the network that it is behind', () => {
+  it('may precede the network of its relay', () => {
     const text = relayed.replace(/networks:\n/, 'networks:\n  lab3: { via: main, address: 10.13.0.0/24 }\n');
     expect(parseFarm(text, '/f').networks[0]).toMatchObject({ name: 'lab3', server: '10.11.0.1' });
   });
@@ -304,16 +304,16 @@ describe('a network behind a relay', () => {
     ['whose leases have no range', ', dynamic: 10.12.0.100-10.12.0.110', '', /networks.lab2.unknown: to lease addresses the network needs `dynamic`/],
   ])('%s is refused', (_what, from, to, expected) => {
     expect(relayed).toContain(from);
-    expect(complaint(relayed.replace(from, to))).toMatch(expected);
+    expect(errorText(relayed.replace(from, to))).toMatch(expected);
   });
 
-  it('shares no card with another network of this server', () => {
+  it('shares no interface with another network of this server', () => {
     const text = good.replace('profiles:', '  two: { interface: eth1, address: 10.13.0.1/24 }\nprofiles:');
-    expect(complaint(text)).toMatch(/networks.two.interface: eth1 is the card of network main already/);
+    expect(errorText(text)).toMatch(/networks.two.interface: eth1 is the card of network main already/);
   });
 
   it('keeps fixed addresses out of its dynamic range', () => {
-    expect(complaint(relayed.replace('10.11.0.11 }', '10.12.0.105 }'))).toMatch(/nodes.n2.ip: 10.12.0.105 is inside `dynamic` of network lab2/);
+    expect(errorText(relayed.replace('10.11.0.11 }', '10.12.0.105 }'))).toMatch(/nodes.n2.ip: 10.12.0.105 is inside `dynamic` of network lab2/);
   });
 });
 
@@ -338,8 +338,8 @@ describe('the identity of a node', () => {
     const uuids = (a: string, b: string) => good.replace('id: 1', `id: 1, uuid: ${a}`).replace('id: 2', `id: 2, uuid: ${b}`);
     const uuid = '4c4c4544-0035-3010-8054-b4c04f4e4431';
     const swapped = '44454c4c-3500-1030-8054-b4c04f4e4431';
-    expect(complaint(uuids(uuid, uuid))).toMatch(/nodes.n2.uuid: GUID .* belongs to n1/);
-    expect(complaint(uuids(uuid, swapped))).toMatch(/nodes.n2.uuid: GUID .* belongs to n1/);
+    expect(errorText(uuids(uuid, uuid))).toMatch(/nodes.n2.uuid: GUID .* belongs to n1/);
+    expect(errorText(uuids(uuid, swapped))).toMatch(/nodes.n2.uuid: GUID .* belongs to n1/);
   });
 });
 

@@ -2,10 +2,10 @@
 import { describe, expect, it, test } from 'vitest';
 import { ipv4, mac } from '../../../src/base/addresses.ts';
 import type { BootClient } from '../../../src/dhcp/pxe.ts';
-import type { DhcpAsker, Placement } from '../../../src/dhcp/questions.ts';
-import { Cards } from '../../../src/farm/config/cards.ts';
+import type { DhcpClientIdentity, Placement } from '../../../src/dhcp/callbacks.ts';
+import { BootNics } from '../../../src/farm/config/boot-nics.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
-import { place, type Questioned } from '../../../src/farm/config/places.ts';
+import { placeClient, type PlacementContext } from '../../../src/farm/config/places.ts';
 import { indexFarm } from '../../../src/farm/config/registry.ts';
 
 const text = `name: lab
@@ -41,14 +41,14 @@ const rom: BootClient = { firmware: 'bios', loader: 'rom', http: false, pxe: tru
 const system: BootClient = { ...rom, loader: 'none', pxe: false };
 const uuid = '4c4c4544-0035-3010-8054-b4c04f4e4431';
 const swapped = '44454c4c-3500-1030-8054-b4c04f4e4431';
-const stranger = mac('52:54:00:99:99:99');
+const unknownMachine = mac('52:54:00:99:99:99');
 
-function world(yaml = text, cardInUse: Questioned['cardInUse'] = () => undefined): Questioned {
+function environment(yaml = text, nicInUse: PlacementContext['nicInUse'] = () => undefined): PlacementContext {
   const farm = parseFarm(yaml, '/f');
-  return { farm, registry: indexFarm(farm), cards: new Cards(), cardInUse, register: (_asker, network) => ({ reason: 'registering', detail: network.name }) };
+  return { farm, registry: indexFarm(farm), cards: new BootNics(), nicInUse, register: (_client, network) => ({ reason: 'registering', detail: network.name }) };
 }
 
-function asker(more: Partial<DhcpAsker>): DhcpAsker {
+function client(more: Partial<DhcpClientIdentity>): DhcpClientIdentity {
   return { link: ipv4('10.11.0.1'), client: rom, ...more };
 }
 
@@ -60,72 +60,72 @@ function verdict(placement: Placement): string {
 describe('a node', () => {
   const circuitId = Buffer.from('eth0/4');
   const remoteId = Buffer.from('switch2');
-  test.each<[string, Partial<DhcpAsker>, string]>([
+  test.each<[string, Partial<DhcpClientIdentity>, string]>([
     ['its MAC address', { mac: mac('52:54:00:00:00:01') }, 'bymac 10.11.0.10'],
-    ['its client id, with any card', { mac: stranger, clientId: Buffer.from('00aabb', 'hex') }, 'byid 10.11.0.11'],
+    ['its client id, with any card', { mac: unknownMachine, clientId: Buffer.from('00aabb', 'hex') }, 'byid 10.11.0.11'],
     ['its client id over InfiniBand, without a MAC address (RFC 4390)', { clientId: Buffer.from('00aabb', 'hex') }, 'byid 10.11.0.11'],
-    ['its GUID', { mac: stranger, uuid }, 'byuuid 10.11.0.12'],
-    ['its GUID in the other byte order', { mac: stranger, uuid: swapped }, 'byuuid 10.11.0.12'],
+    ['its GUID', { mac: unknownMachine, uuid }, 'byuuid 10.11.0.12'],
+    ['its GUID in the other byte order', { mac: unknownMachine, uuid: swapped }, 'byuuid 10.11.0.12'],
     ["a MAC address before another node's GUID", { mac: mac('52:54:00:00:00:01'), uuid }, 'bymac 10.11.0.10'],
     ["a MAC address before another node's client id", { mac: mac('52:54:00:00:00:01'), clientId: Buffer.from('00aabb', 'hex') }, 'bymac 10.11.0.10'],
-    ['a client id before a GUID', { mac: stranger, clientId: Buffer.from('00aabb', 'hex'), uuid: swapped }, 'byid 10.11.0.11'],
-    ['a GUID before its relay port', { mac: stranger, uuid, circuitId }, 'byuuid 10.11.0.12'],
-    ['its relay port', { mac: stranger, circuitId, remoteId: Buffer.from('other'), relay: ipv4('10.12.0.1') }, 'circuit 10.12.0.14'],
-    ['both ids of the port before one', { mac: stranger, circuitId, remoteId, relay: ipv4('10.12.0.1') }, 'both 10.12.0.15'],
-    ['the port of the named relay before the same port of any relay', { mac: stranger, circuitId, relay: ipv4('10.12.0.9') }, 'there 10.12.0.16'],
+    ['a client id before a GUID', { mac: unknownMachine, clientId: Buffer.from('00aabb', 'hex'), uuid: swapped }, 'byid 10.11.0.11'],
+    ['a GUID before its relay port', { mac: unknownMachine, uuid, circuitId }, 'byuuid 10.11.0.12'],
+    ['its relay port', { mac: unknownMachine, circuitId, remoteId: Buffer.from('other'), relay: ipv4('10.12.0.1') }, 'circuit 10.12.0.14'],
+    ['both ids of the port before one', { mac: unknownMachine, circuitId, remoteId, relay: ipv4('10.12.0.1') }, 'both 10.12.0.15'],
+    ['the port of the named relay before the same port of any relay', { mac: unknownMachine, circuitId, relay: ipv4('10.12.0.9') }, 'there 10.12.0.16'],
     [
       'a second card by the GUID that its node has beside its MAC address',
-      { mac: stranger, uuid: '99999999-0035-3010-8054-b4c04f4e4431' },
+      { mac: unknownMachine, uuid: '99999999-0035-3010-8054-b4c04f4e4431' },
       'booted 10.11.0.17',
     ],
-    ['nothing, if only the remote id is its own', { mac: stranger, remoteId, link: ipv4('10.12.0.1') }, 'unknown-machine'],
+    ['nothing, if only the remote id is its own', { mac: unknownMachine, remoteId, link: ipv4('10.12.0.1') }, 'unknown-machine'],
     [
       'its MAC address in another network, too, where the DHCP rules refuse its address',
       { mac: mac('52:54:00:00:00:01'), link: ipv4('10.99.0.1') },
       'bymac 10.11.0.10',
     ],
   ])('is recognised by %s', (_, said, expected) => {
-    expect(verdict(place(asker(said), world()))).toBe(expected);
+    expect(verdict(placeClient(client(said), environment()))).toBe(expected);
   });
 
   it('is recognised by a GUID that many boards have only if it has no other identity', () => {
     const factory = '03000200-0400-0500-0006-000700080009';
-    const asked = asker({ mac: mac('52:54:00:aa:00:01'), uuid: factory });
-    expect(verdict(place(asked, world(text.replace('99999999-0035-3010-8054-b4c04f4e4431', factory))))).toBe('pool 10.11.0.100');
-    expect(verdict(place(asked, world(text.replace(uuid, factory))))).toBe('byuuid 10.11.0.12');
+    const asked = client({ mac: mac('52:54:00:aa:00:01'), uuid: factory });
+    expect(verdict(placeClient(asked, environment(text.replace('99999999-0035-3010-8054-b4c04f4e4431', factory))))).toBe('pool 10.11.0.100');
+    expect(verdict(placeClient(asked, environment(text.replace(uuid, factory))))).toBe('byuuid 10.11.0.12');
   });
 
-  it('is recognised by its card once its ROM has sent the GUID, which no operating system sends', () => {
-    const questioned = world();
-    const card = mac('52:54:00:aa:00:01');
-    expect(verdict(place(asker({ mac: card, client: system }), questioned))).toBe('pool 10.11.0.100');
-    expect(verdict(place(asker({ mac: card, uuid }), questioned))).toBe('byuuid 10.11.0.12');
-    expect(verdict(place(asker({ mac: card, client: system }), questioned))).toBe('byuuid 10.11.0.12');
+  it('is recognised by its NIC once its ROM has sent the GUID, which no OS sends', () => {
+    const questioned = environment();
+    const nic = mac('52:54:00:aa:00:01');
+    expect(verdict(placeClient(client({ mac: nic, client: system }), questioned))).toBe('pool 10.11.0.100');
+    expect(verdict(placeClient(client({ mac: nic, uuid }), questioned))).toBe('byuuid 10.11.0.12');
+    expect(verdict(placeClient(client({ mac: nic, client: system }), questioned))).toBe('byuuid 10.11.0.12');
   });
 
-  it('is recognised by its latest card only', () => {
-    const questioned = world();
+  it('is recognised by its latest NIC only', () => {
+    const questioned = environment();
     const [old, fresh] = [mac('52:54:00:aa:00:01'), mac('52:54:00:aa:00:02')];
-    place(asker({ mac: old, uuid }), questioned);
-    place(asker({ mac: fresh, uuid }), questioned);
-    expect(verdict(place(asker({ mac: old, client: system }), questioned))).toBe('pool 10.11.0.100');
-    expect(verdict(place(asker({ mac: fresh, client: system }), questioned))).toBe('byuuid 10.11.0.12');
+    placeClient(client({ mac: old, uuid }), questioned);
+    placeClient(client({ mac: fresh, uuid }), questioned);
+    expect(verdict(placeClient(client({ mac: old, client: system }), questioned))).toBe('pool 10.11.0.100');
+    expect(verdict(placeClient(client({ mac: fresh, client: system }), questioned))).toBe('byuuid 10.11.0.12');
   });
 
-  it('is not recognised by the card of a machine that was plugged into its relay port', () => {
-    const questioned = world();
-    place(asker({ mac: stranger, circuitId: Buffer.from('eth0/4'), relay: ipv4('10.12.0.1'), link: ipv4('10.12.0.1') }), questioned);
-    expect(verdict(place(asker({ mac: stranger, link: ipv4('10.12.0.1') }), questioned))).toBe('unknown-machine');
+  it('is not recognised by the NIC of a machine plugged into its relay port', () => {
+    const questioned = environment();
+    placeClient(client({ mac: unknownMachine, circuitId: Buffer.from('eth0/4'), relay: ipv4('10.12.0.1'), link: ipv4('10.12.0.1') }), questioned);
+    expect(verdict(placeClient(client({ mac: unknownMachine, link: ipv4('10.12.0.1') }), questioned))).toBe('unknown-machine');
   });
 });
 
-describe('a node with several cards', () => {
+describe('a node with several NICs', () => {
   const [first, second, third] = [mac('52:54:00:00:00:01'), mac('52:54:00:00:00:02'), mac('52:54:00:00:00:03')];
   const yaml = text.replace('mac: "52:54:00:00:00:01"', 'mac: ["52:54:00:00:00:01", "52:54:00:00:00:02", "52:54:00:00:00:03"]');
   const initramfs: BootClient = { ...system, vendorClass: 'farm-initramfs' };
   const inRegistering = ipv4('10.13.0.77');
 
-  test.each<[string, Partial<DhcpAsker>, ReturnType<typeof mac> | undefined, string]>([
+  test.each<[string, Partial<DhcpClientIdentity>, ReturnType<typeof mac> | undefined, string]>([
     ['boots with any', { mac: second }, first, 'bymac 10.11.0.10'],
     ['goes on in its initramfs with any', { mac: third, client: initramfs }, first, 'bymac 10.11.0.10'],
     ['goes on with the card that has the address', { mac: second, client: system }, second, 'bymac 10.11.0.10'],
@@ -136,16 +136,16 @@ describe('a node with several cards', () => {
   ])('%s', (_, said, inUse, expected) => {
     expect(
       verdict(
-        place(
-          asker(said),
-          world(yaml, () => inUse),
+        placeClient(
+          client(said),
+          environment(yaml, () => inUse),
         ),
       ),
     ).toBe(expected);
   });
 });
 
-describe('machines that are no nodes', () => {
+describe('unknown machines', () => {
   test.each([
     ['lease, where there is a dynamic range', '10.11.0.1', 'pool 10.11.0.100'],
     ['are ignored by default', '10.12.0.1', 'unknown-machine'],
@@ -153,22 +153,22 @@ describe('machines that are no nodes', () => {
     ['get nothing where another server gives addresses', '10.14.0.1', 'unknown-machine'],
     ['get nothing in networks that are not the farm’s', '10.99.0.1', 'no-network'],
   ])('%s', (_, link, expected) => {
-    expect(verdict(place(asker({ mac: stranger, link: ipv4(link) }), world()))).toBe(expected);
+    expect(verdict(placeClient(client({ mac: unknownMachine, link: ipv4(link) }), environment()))).toBe(expected);
   });
 
   it('get no address if the farm leases and their network has no dynamic range', () => {
-    const questioned = world(text.replace('domain: farm.lan', 'domain: farm.lan\nunknown: lease'));
-    expect(verdict(place(asker({ mac: stranger, link: ipv4('10.12.0.1') }), questioned))).toBe('no-pool');
+    const questioned = environment(text.replace('domain: farm.lan', 'domain: farm.lan\nunknown: lease'));
+    expect(verdict(placeClient(client({ mac: unknownMachine, link: ipv4('10.12.0.1') }), questioned))).toBe('no-pool');
   });
 
   it('are named in the reason of a refusal', () => {
-    expect(place(asker({ mac: stranger, uuid: swapped.replace('b4', 'b5'), link: ipv4('10.12.0.1') }), world())).toMatchObject({
-      detail: `no node has the MAC address ${stranger} or the GUID ${swapped.replace('b4', 'b5')}`,
+    expect(placeClient(client({ mac: unknownMachine, uuid: swapped.replace('b4', 'b5'), link: ipv4('10.12.0.1') }), environment())).toMatchObject({
+      detail: `no node has the MAC address ${unknownMachine} or the GUID ${swapped.replace('b4', 'b5')}`,
     });
   });
 
   it('never get the address of a server, router or name server', () => {
-    const placement = place(asker({ mac: stranger }), world());
+    const placement = placeClient(client({ mac: unknownMachine }), environment());
     if (placement.kind !== 'pool') throw new Error(placement.kind);
     const { pool } = placement;
     expect(pool).toMatchObject({ first: '10.11.0.100', last: '10.11.0.199', leaseSeconds: 7200, subnet: { address: '10.11.0.0', prefix: 24 } });
@@ -184,15 +184,15 @@ describe('the answer to a machine', () => {
     return options.map(({ code, value }) => `${code} ${code === 252 ? value.toString() : value.join('.')}`);
   };
 
-  it('has each option from the nearest of farm, network, profile and node', () => {
-    const questioned = world();
-    expect(told(place(asker({ mac: mac('52:54:00:00:00:01') }), questioned))).toEqual(['4 10.11.0.5', '42 10.11.0.1', '252 of the node']);
-    expect(told(place(asker({ mac: mac('52:54:00:00:00:07') }), questioned))).toEqual(['4 10.11.0.5', '42 10.11.0.1', '252 of the network']);
-    expect(told(place(asker({ mac: stranger }), questioned))).toEqual(['42 10.11.0.1', '252 of the network']);
+  it('takes each option from the most specific of farm, network, profile and node', () => {
+    const questioned = environment();
+    expect(told(placeClient(client({ mac: mac('52:54:00:00:00:01') }), questioned))).toEqual(['4 10.11.0.5', '42 10.11.0.1', '252 of the node']);
+    expect(told(placeClient(client({ mac: mac('52:54:00:00:00:07') }), questioned))).toEqual(['4 10.11.0.5', '42 10.11.0.1', '252 of the network']);
+    expect(told(placeClient(client({ mac: unknownMachine }), questioned))).toEqual(['42 10.11.0.1', '252 of the network']);
   });
 
-  it('names the server as the machine reaches it, and leases without end to nodes', () => {
-    const placement = place(asker({ mac: stranger, circuitId: Buffer.from('eth0/4') }), world());
+  it('has the server address that the machine can reach, and infinite leases for nodes', () => {
+    const placement = placeClient(client({ mac: unknownMachine, circuitId: Buffer.from('eth0/4') }), environment());
     expect(placement).toMatchObject({
       host: {
         server: '10.11.0.1',
@@ -205,8 +205,8 @@ describe('the answer to a machine', () => {
   });
 
   it('changes when the farm changes', () => {
-    const card = mac('52:54:00:00:00:07');
-    place(asker({ mac: card }), world());
-    expect(place(asker({ mac: card }), world(text.replace('farm.lan', 'new.lan')))).toMatchObject({ host: { domain: 'new.lan' } });
+    const nic = mac('52:54:00:00:00:07');
+    placeClient(client({ mac: nic }), environment());
+    expect(placeClient(client({ mac: nic }), environment(text.replace('farm.lan', 'new.lan')))).toMatchObject({ host: { domain: 'new.lan' } });
   });
 });

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { plainNode } from '../../../src/farm/config/plain-nodes.ts';
-import { farmSchema, nodeShape } from '../../../src/farm/config/schema.ts';
+import { farmSchema, nodeSchema } from '../../../src/farm/config/schema.ts';
 
 const value = {
   id: fc.constantFrom(1, 7, 65_535, 0, 65_536, 1.5, -1, '7', undefined),
@@ -31,7 +31,7 @@ it('the quick check gives the same node as the schema', () => {
       const quick = plainNode('n1', given);
       if (quick === undefined) return;
       plain++;
-      const slow = nodeShape.parse(given);
+      const slow = nodeSchema.parse(given);
       expect(quick).toEqual(slow);
       expect(Object.keys(quick).sort()).toEqual(Object.keys(slow).sort());
     }),

@@ -148,7 +148,7 @@ describe('accounts of the server', () => {
 });
 
 describe('users_from_server of farm.yaml', () => {
-  it('is a range of numbers, or one with terms', () => {
+  it('is an id range, with or without options', () => {
     expect(farm('').usersFromServer).toBeUndefined();
     expect(farm('users_from_server: 1000-59999').usersFromServer).toEqual(people);
     expect(farm('users_from_server: { uids: 2000-2999, passwords: true, groups: [video], except: [admin] }').usersFromServer).toEqual({
@@ -246,7 +246,7 @@ describe('the files of the server', () => {
     expect(read()?.warnings).toEqual([expect.stringContaining('stay open to ssh keys')]);
   });
 
-  it('cause an error if they cannot be read, with a remedy for the passwords', () => {
+  it('cause an error if unreadable, with a hint about passwords', () => {
     mkdirSync(directory, { recursive: true });
     for (const name of ['passwd', 'group'] as const) writeFileSync(join(directory, name), texts[name]);
     expect(withAccounts(farm('users_from_server: 1000-59999'), directory).users.map(({ name }) => name)).toEqual(['ann', 'bob']);

@@ -1,12 +1,12 @@
 // Shared paths: the allowed ones, how they fit together, and the one that a mount is for.
 import { describe, expect, test } from 'vitest';
-import { findShared, firstSharedOwner, sharedComplaints, sharedOwner, sharedPathFault } from '../../../src/farm/config/shared.ts';
-import { everything } from '../../support/nfs-farm.ts';
+import { findShared, firstSharedOwner, sharedPathErrors, sharedOwner, sharedPathProblem } from '../../../src/farm/config/shared.ts';
+import { fullAccess } from '../../support/nfs-farm.ts';
 
 describe('a path', () => {
   test.each(['/home', '/srv/data', '/opt', '/usr/local', '/usr/local/bin', '/var/spool/slurm', '/var/lib/slurm', '/root', '/etcetera', '/a.b/c+d@e_f-g'])(
     'like %s can be shared',
-    (path) => expect(sharedPathFault(path)).toBeUndefined(),
+    (path) => expect(sharedPathProblem(path)).toBeUndefined(),
   );
 
   test.each([
@@ -28,15 +28,15 @@ describe('a path', () => {
     ['/tmp', '/tmp cannot be shared: each node needs its own'],
     ['/var', '/var cannot be shared: /var/lib/dbus is in it, and each node needs its own'],
     ['/var/lib/nfs', '/var/lib/nfs cannot be shared'],
-  ])('like %j cannot', (path, why) => expect(sharedPathFault(path)).toMatch(new RegExp(`^${why.replace(/[+]/g, '\\+')}`)));
+  ])('like %j cannot', (path, why) => expect(sharedPathProblem(path)).toMatch(new RegExp(`^${why.replace(/[+]/g, '\\+')}`)));
 });
 
 describe('the shared paths of all profiles', () => {
-  const complaints = (shared: Record<string, readonly string[]>) =>
-    sharedComplaints(Object.fromEntries(Object.entries(shared).map(([name, paths]) => [name, { shared: paths.map((path) => ({ path })) }])));
+  const errors = (shared: Record<string, readonly string[]>) =>
+    sharedPathErrors(Object.fromEntries(Object.entries(shared).map(([name, paths]) => [name, { shared: paths.map((path) => ({ path })) }])));
 
   test('may be the same, and next to each other', () => {
-    expect(complaints({ one: ['/home', '/homes'], two: ['/home', '/srv/a', '/srv/b'] })).toEqual([]);
+    expect(errors({ one: ['/home', '/homes'], two: ['/home', '/srv/a', '/srv/b'] })).toEqual([]);
   });
 
   test.each<[string, Record<string, readonly string[]>, string]>([
@@ -51,7 +51,7 @@ describe('the shared paths of all profiles', () => {
     ['one around another', { one: ['/srv/a', '/srv'] }, '/srv and /srv/a, which profile one shares, lie in one another'],
     ['one in another of another profile', { one: ['/srv'], two: ['/opt', '/srv/a'] }, '/srv/a and /srv, which profile one shares'],
   ])('may not be %s', (_, shared, message) => {
-    const found = complaints(shared);
+    const found = errors(shared);
     expect(found).toHaveLength(1);
     expect(found[0]?.message).toContain(message);
   });
@@ -60,12 +60,12 @@ describe('the shared paths of all profiles', () => {
     // sharedOwner keeps 31 bits.
     const [one, other] = ['/srv/54622', '/srv/98261'] as const;
     expect(sharedOwner(one)).toBe(sharedOwner(other));
-    expect(complaints({ one: [one], two: [other] })[0]?.message).toContain('have one number in file handles');
+    expect(errors({ one: [one], two: [other] })[0]?.message).toContain('have one number in file handles');
   });
 });
 
 describe('a mount', () => {
-  const of = (path: string) => ({ path, owner: sharedOwner(path), access: everything, tags: false });
+  const of = (path: string) => ({ path, owner: sharedOwner(path), access: fullAccess, tags: false });
   const shared = [of('/home'), of('/srv/data')];
 
   test.each([

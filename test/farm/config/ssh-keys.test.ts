@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { hostKeySeed, hostKeyText, publicKeyFault, publicPoint } from '../../../src/farm/config/ssh-keys.ts';
+import { hostKeySeed, hostKeyText, publicKeyProblem, publicPoint } from '../../../src/farm/config/ssh-keys.ts';
 import { hostKeys } from '../../../src/farm/published/host-keys.ts';
 
 const secret = Buffer.alloc(32, 7);
@@ -71,7 +71,7 @@ describe('a public key of farm.yaml', () => {
     [`${good}\n${good}`, 'one line'],
     ['-----BEGIN OPENSSH PRIVATE KEY-----', 'not a private one'],
   ])('%s: %s', (line, fault) => {
-    if (fault === undefined) expect(publicKeyFault(line)).toBeUndefined();
-    else expect(publicKeyFault(line)).toContain(fault);
+    if (fault === undefined) expect(publicKeyProblem(line)).toBeUndefined();
+    else expect(publicKeyProblem(line)).toContain(fault);
   });
 });

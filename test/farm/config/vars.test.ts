@@ -1,8 +1,8 @@
-// The setting `vars:`: which place counts for a node, what templates get, and how values are spelled.
+// Tests `vars:` precedence, template access and value formatting.
 import { expect, it } from 'vitest';
-import { sentence } from '../../../src/base/errors.ts';
+import { errorMessage } from '../../../src/base/errors.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
-import { joinedVars } from '../../../src/farm/config/vars.ts';
+import { mergeVars } from '../../../src/farm/config/vars.ts';
 import { templateValues } from '../../../src/farm/published/values.ts';
 import { type OverlaySource, renderOverlay } from '../../../src/overlay/render.ts';
 
@@ -34,8 +34,8 @@ function rendered(farmYaml: string, path: string, text: string): Readonly<Record
   return Object.fromEntries(files.map(({ path: landed, body }) => [landed, body.kind === 'bytes' ? body.bytes.toString() : body.kind]));
 }
 
-it('a node counts more than its tags, these more than its profiles, and these more than the farm', () => {
-  const [n1, n2, n3] = parseFarm(layered, '/f').nodes.map(({ vars }) => joinedVars(vars));
+it('precedence is node, tags, profiles, farm', () => {
+  const [n1, n2, n3] = parseFarm(layered, '/f').nodes.map(({ vars }) => mergeVars(vars));
   expect(n1?.vars).toEqual({ site: 'default', ntp: { server: '10.0.0.1', key: 1 }, proxy: 'http://p:3128', disks: ['sda', 'sdb'], room: 'a', fan: 'default' });
   expect(n2?.vars).toEqual({ site: 'tag', ntp: { server: '10.0.0.1', key: 4 }, disks: ['nvme0'], room: 'a', fan: 'tag', name: 'own' });
   expect(n3?.vars).toMatchObject({ site: 'tag', ntp: { server: '10.0.0.1', key: 2 }, proxy: 'http://p:3128', fan: 'big' });
@@ -59,16 +59,16 @@ it('a template that is tagged with the name of one node has the values of that n
   expect(rendered(layered, 'etc/a$$HOST=n2$$.hbs', '{{node.name}} {{vars.site}}')).toEqual({ 'etc/a$$HOST=n2$$': 'n2 tag' });
 });
 
-it('a template sees all cards of a machine', () => {
+it('a template sees all NICs of a machine', () => {
   const farmYaml = farmText('', '  n2: { id: 2, mac: ["52:54:00:12:34:57", "52:54:00:12:34:58"], ip: 10.11.0.11 }');
   expect(rendered(farmYaml, 'etc/cards.hbs', '{{#each nodes}}{{name}}:{{#each otherMacs}} {{this}}{{/each}}\n{{/each}}')).toEqual({
     'etc/cards': 'n1:\nn2: 52:54:00:12:34:58\n',
   });
 });
 
-it('a second card of a node is a value like others', () => {
-  const cards = `    vars: { cards: { ib0: { ip: 10.20.0.1, prefix: 16 }, eth1: { ip: 10.30.0.1, prefix: 24 } } }\n`;
-  const farm = farmText('', `  n2:\n    id: 2\n    mac: "52:54:00:12:34:57"\n    ip: 10.11.0.11\n${cards}`);
+it('a second NIC is an ordinary value', () => {
+  const nics = `    vars: { cards: { ib0: { ip: 10.20.0.1, prefix: 16 }, eth1: { ip: 10.30.0.1, prefix: 24 } } }\n`;
+  const farm = farmText('', `  n2:\n    id: 2\n    mac: "52:54:00:12:34:57"\n    ip: 10.11.0.11\n${nics}`);
   const path = 'etc/sysconfig/network-scripts/ifcfg-ib0$$HOST={{node.name}}$$.hbs';
   const text = '{{#if vars.cards}}DEVICE=ib0\nIPADDR={{vars.cards.ib0.ip}}\nPREFIX={{vars.cards.ib0.prefix}}\n{{else}}{{omit}}{{/if}}';
   expect(rendered(farm, path, text)).toEqual({ 'etc/sysconfig/network-scripts/ifcfg-ib0$$HOST=n2$$': 'DEVICE=ib0\nIPADDR=10.20.0.1\nPREFIX=16\n' });
@@ -85,9 +85,9 @@ it('numbers are printed as they are written', () => {
   expect(rendered(farm, 'a$$HOST={{node.name}}$$.hbs', text)).toEqual({ 'a$$HOST=n1$$': `${line} a number`, 'a$$HOST=n2$$': `${line} 012 a number` });
 });
 
-it('names of JavaScript itself are values like others, or absent', () => {
+it('JavaScript built-in names are ordinary values, or absent', () => {
   const farm = farmText('vars: { constructor: built, toString: said, __proto__: { x: 1 } }\nprofiles:\n  default: { vars: { a: 1 } }');
-  expect(joinedVars(parseFarm(farm, '/f').nodes[0]?.vars ?? []).said.map(({ key }) => key)).toEqual([
+  expect(mergeVars(parseFarm(farm, '/f').nodes[0]?.vars ?? []).said.map(({ key }) => key)).toEqual([
     'vars.constructor',
     'vars.toString',
     'vars.__proto__.x',
@@ -101,14 +101,14 @@ it.each([
   ['vars: { a: [b, ] }\ntags: { x: { vers: {} } }', 'tags.x.vers: there is no such key (did you mean vars?)'],
   ['vars: { a: { b: [1, null] } }', 'vars.a.b.1: it is empty'],
   ['vars: &a { b: *a }', 'stands inside &a itself'],
-])('%s is refused with its place', (vars, message) => {
-  const complaint = ((): string => {
+])('%s is rejected with its location', (vars, message) => {
+  const errorText = ((): string => {
     try {
       parseFarm(farmText(vars), '/f');
     } catch (error) {
-      return sentence(error);
+      return errorMessage(error);
     }
     return 'accepted';
   })();
-  expect(complaint).toContain(message);
+  expect(errorText).toContain(message);
 });

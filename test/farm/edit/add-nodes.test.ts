@@ -21,7 +21,7 @@ import type { FarmError } from '../../../src/base/errors.ts';
 import { loadFarm } from '../../../src/farm/config/config.ts';
 import { addNodes } from '../../../src/farm/edit/add-nodes.ts';
 import { initFarm } from '../../../src/farm/edit/init-farm.ts';
-import { isRoot } from '../../tree/disk/world.ts';
+import { isRoot } from '../../tree/disk/fixture.ts';
 
 function newFarm(): string {
   const directory = mkdtempSync(join(tmpdir(), 'farm-test-'));
@@ -46,7 +46,7 @@ async function refusal(change: Promise<unknown>): Promise<string> {
 }
 
 describe('farm init', () => {
-  it('makes a farm that loads, and never a second time', () => {
+  it('creates a valid farm, and never overwrites one', () => {
     const directory = newFarm();
     expect(loadFarm(directory)).toMatchObject({ name: 'lab', domain: 'farm.lan', nodes: [] });
     expect(codeOf(() => initFarm(directory, {}, []))).toContain('farm.exists');
@@ -62,31 +62,31 @@ describe('farm init', () => {
     }
   });
 
-  it('proposes the card that does not lead to the Internet, and says so', () => {
+  it('proposes the interface that does not lead to the Internet, and says so', () => {
     const directory = mkdtempSync(join(tmpdir(), 'farm-test-'));
-    const cards = [
+    const nics = [
       { name: 'eth0', addresses: [{ address: ipv4('192.168.1.5'), prefix: 24 }], hasDefaultRoute: true },
       { name: 'eth1', addresses: [{ address: ipv4('10.3.0.1'), prefix: 16 }], hasDefaultRoute: false },
     ];
-    const { farm, proposals } = initFarm(directory, {}, cards);
+    const { farm, proposals } = initFarm(directory, {}, nics);
     expect(farm.networks[0]).toMatchObject({ link: { interface: 'eth1' }, server: '10.3.0.1', subnet: { address: '10.3.0.0', prefix: 16 } });
     expect(proposals.join('\n')).toMatch(/eth1.*without the default route/);
   });
 
-  it('proposes a card that has no address yet rather than the one with the default route', () => {
+  it('prefers an unconfigured interface to the one with the default route', () => {
     const eth0 = { name: 'eth0', addresses: [{ address: ipv4('192.168.1.5'), prefix: 24 }], hasDefaultRoute: true };
     const spare = ['eth1', 'eth2'].map((name) => ({ name, addresses: [], hasDefaultRoute: false }));
-    const chosen = (cards: Parameters<typeof initFarm>[2]): string | undefined =>
-      initFarm(mkdtempSync(join(tmpdir(), 'farm-test-')), {}, cards).proposals.find((line) => line.startsWith('interface'));
+    const chosen = (nics: Parameters<typeof initFarm>[2]): string | undefined =>
+      initFarm(mkdtempSync(join(tmpdir(), 'farm-test-')), {}, nics).proposals.find((line) => line.startsWith('interface'));
     expect(chosen([eth0, ...spare])).toBe('interface eth1: a card without the default route; there are others, for --interface: eth2');
     expect(chosen([eth0])).toMatch(/^interface eth0: the only one here; it also leads to your other network/);
     expect(chosen([eth0, { ...eth0, name: 'eth3' }])).toMatch(/^interface eth0: all here have a default route/);
   });
 
-  it('does not take a link-local address, nor prefer a card for it', () => {
+  it('ignores link-local addresses', () => {
     const eth1 = { name: 'eth1', addresses: [{ address: ipv4('169.254.37.9'), prefix: 16 }], hasDefaultRoute: false };
     const eth2 = { ...eth1, name: 'eth2', addresses: [...eth1.addresses, { address: ipv4('10.3.0.1'), prefix: 16 }] };
-    const proposals = (cards: Parameters<typeof initFarm>[2]) => initFarm(mkdtempSync(join(tmpdir(), 'farm-test-')), {}, cards).proposals;
+    const proposals = (nics: Parameters<typeof initFarm>[2]) => initFarm(mkdtempSync(join(tmpdir(), 'farm-test-')), {}, nics).proposals;
     expect(proposals([eth1])).toContain('address 10.11.0.1/24: eth1 has only a link-local one, which does not last');
     expect(proposals([eth1, eth2])).toContain('address 10.3.0.1/16: what eth2 has');
   });
@@ -174,7 +174,7 @@ describe('farm add-node', () => {
     }
   });
 
-  it('names the node that has a wanted name, id, address or card already', async () => {
+  it('reports the node that already has a requested name, id, address or NIC', async () => {
     const directory = newFarm();
     await addNodes(directory, [{ mac: mac('52:54:00:00:00:01') }]);
     const taken = /node\.duplicate: .* belongs to n1 already \(id 1, 52:54:00:00:00:01, 10\.11\.0\.10\)/;
@@ -220,20 +220,20 @@ describe('farm add-node', () => {
     expect(await refusal(addNodes(directory, [dynamic]))).toContain('is inside `dynamic` of network two');
   });
 
-  it('takes no address by itself that some clients refuse', async () => {
+  it('does not pick an address that some clients reject', async () => {
     const directory = newFarm();
     const path = join(directory, 'farm.yaml');
     const wide = '  wide: { via: main, address: 10.12.0.0/16, range: 10.12.0.254-10.12.1.9 }\n\nprofiles:';
     writeFileSync(path, readFileSync(path, 'utf8').replace('\nprofiles:', wide));
-    const machines = [1, 2, 3].map((card) => ({
-      mac: mac(`52:54:00:00:00:0${card}`),
+    const machines = [1, 2, 3].map((nic) => ({
+      mac: mac(`52:54:00:00:00:0${nic}`),
       network: 'wide',
-      ...(card === 3 ? { address: ipv4('10.12.0.255') } : {}),
+      ...(nic === 3 ? { address: ipv4('10.12.0.255') } : {}),
     }));
     expect((await addNodes(directory, machines)).added.map(({ address }) => address)).toEqual(['10.12.0.254', '10.12.1.1', '10.12.0.255']);
   });
 
-  it('gives no name that another node has in capitals', async () => {
+  it('avoids names that differ from another node’s only in case', async () => {
     const directory = newFarm();
     await addNodes(directory, [{ mac: mac('52:54:00:00:00:01'), name: 'N2', id: 7 }]);
     const { added } = await addNodes(directory, [{ mac: mac('52:54:00:00:00:02') }, { mac: mac('52:54:00:00:00:03') }]);

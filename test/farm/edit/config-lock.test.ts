@@ -5,7 +5,7 @@ import { lstatSync, mkdtempSync, readdirSync, readFileSync, symlinkSync, utimesS
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { processStart } from '../../../src/base/process-start.ts';
+import { processStartTime } from '../../../src/base/process-start.ts';
 import { underLock } from '../../../src/farm/edit/config-lock.ts';
 
 const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
@@ -37,9 +37,9 @@ async function endSleeper(): Promise<void> {
   await once(sleeper, 'exit');
 }
 
-describe('a lock whose holder has ended is taken over at once', () => {
+describe('a stale lock is taken over at once', () => {
   it('if no process has its id', async () => {
-    symlinkSync(`${hostname()} ${pid} ${processStart(pid)} ${bootId}`, lock);
+    symlinkSync(`${hostname()} ${pid} ${processStartTime(pid)} ${bootId}`, lock);
     await endSleeper();
     expect(await waited()).toBeLessThan(200);
   });
@@ -49,13 +49,13 @@ describe('a lock whose holder has ended is taken over at once', () => {
     expect(await waited()).toBeLessThan(200);
   });
 
-  it('if the machine was started anew, and a process with the same id began at the same time after that', async () => {
-    symlinkSync(`${hostname()} ${pid} ${processStart(pid)} 00000000-0000-4000-8000-000000000000`, lock);
+  it('if a process has the same id and start time after a reboot', async () => {
+    symlinkSync(`${hostname()} ${pid} ${processStartTime(pid)} 00000000-0000-4000-8000-000000000000`, lock);
     expect(await waited()).toBeLessThan(200);
   });
 
   it('if this process has its id', async () => {
-    symlinkSync(`${hostname()} ${process.pid} ${processStart(process.pid)} ${bootId}`, lock);
+    symlinkSync(`${hostname()} ${process.pid} ${processStartTime(process.pid)} ${bootId}`, lock);
     expect(await waited()).toBeLessThan(200);
   });
 
@@ -65,7 +65,7 @@ describe('a lock whose holder has ended is taken over at once', () => {
     expect(await waited()).toBeLessThan(200);
   });
 
-  it('if version 0.1 wrote the lock, and a process that began later has its id', async () => {
+  it('if version 0.1 wrote the lock, and a newer process has its id', async () => {
     writeFileSync(lock, String(pid));
     const hourAgo = Date.now() / 1000 - 3600;
     utimesSync(lock, hourAgo, hourAgo);
@@ -88,7 +88,7 @@ it.each(['', '\0\0\0\0', 'x'])('a lock file with the text %j is taken over after
 
 describe('a lock whose holder runs', () => {
   it.each([
-    ['this version', () => symlinkSync(`${hostname()} ${pid} ${processStart(pid)} ${bootId}`, lock)],
+    ['this version', () => symlinkSync(`${hostname()} ${pid} ${processStartTime(pid)} ${bootId}`, lock)],
     ['version 0.1', () => writeFileSync(lock, String(pid))],
   ])('is waited for without blocking this process (%s)', async (_version, take) => {
     take();
@@ -104,7 +104,7 @@ describe('a lock whose holder runs', () => {
   });
 });
 
-it('the lock is given back if the change throws', async () => {
+it('the lock is released if the change throws', async () => {
   const failing = underLock(lock, () => {
     expect(lstatSync(lock).isSymbolicLink()).toBe(true);
     throw new Error('no');

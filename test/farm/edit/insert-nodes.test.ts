@@ -13,7 +13,7 @@ const macOf = (number: number): Mac => `52:54:00:00:00:${number.toString(16).pad
 const comment = fc.constantFrom('', ' # ours', ' # a: { b }, "c"', '   ');
 const gap = fc.constantFrom('', '\n', '  # between\n', '# at the margin\n', '\n   \n');
 
-/** A node in each of the ways in which people write one. */
+/** The different ways to write a node. */
 const asAddNode = (number: number): string => `n${number}: { id: ${number}, mac: "${macOf(number)}", ip: 10.11.1.${number} }`;
 const style = fc.constantFrom<(number: number, indent: string) => string>(
   asAddNode,
@@ -70,7 +70,7 @@ describe('a new node in the text of farm.yaml', () => {
       fc.property(file, entries, (before, added) => {
         const after = insertNodes(before, added);
         const rest = after.replace(/(?:\r?\n +|, )new\d: \{ [^{}]*\}/g, '');
-        // An empty map is the one thing that gives way, and where there was no `nodes` there is one now.
+        // Only an empty map is replaced, and a missing `nodes` key is added.
         expect([before, before.replace('nodes: {}', 'nodes:'), `${before.trimEnd()}nodes:`].map((text) => text.replace(/\s/g, ''))).toContain(
           rest.replace(/\s/g, ''),
         );
@@ -81,7 +81,7 @@ describe('a new node in the text of farm.yaml', () => {
     );
   });
 
-  it('is in the farm beside all nodes that were there', () => {
+  it('is added to the existing nodes', () => {
     fc.assert(
       fc.property(file, entries, (before, added) => {
         const known = parseFarm(before, '/f').nodes.map(({ name, id, mac, address }) => ({ name, id, mac, address }));
@@ -94,7 +94,7 @@ describe('a new node in the text of farm.yaml', () => {
 });
 
 describe('nodes of the quick reader', () => {
-  it('are those of the YAML parser, or are left to that', () => {
+  it('match the YAML parser, or fall back to it', () => {
     let quick = 0;
     fc.assert(
       fc.property(file, (text) => {
@@ -171,7 +171,7 @@ describe('nodes of the quick reader', () => {
     expect(readNodeLines(text)).toBeUndefined();
   });
 
-  it('are never lines of a text in quotes', () => {
+  it('are never taken from inside a quoted string', () => {
     const text = `${head}options: { 252: "x\nnodes:\n  n1: { id: 1, mac: '52:54:00:00:00:01', ip: 10.11.1.1 }\n" }\n`;
     let nodes = -1;
     try {

@@ -1,4 +1,4 @@
-// Changing nodes in the text of farm.yaml: all other text stays, to the letter.
+// Editing nodes in farm.yaml preserves all other text.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
@@ -38,7 +38,7 @@ describe('a change of a node', () => {
     expect(changeNodes(quick, new Map([['n2', { profile: undefined }]]))).toBe(quick.replace(', profile: gpu', ''));
   });
 
-  it('keeps a value in quotes in quotes', () => {
+  it('keeps a quoted value quoted', () => {
     expect(changeNodes(quick, new Map([['n3', { mac: '52:54:00:00:00:99' }]]))).toBe(quick.replace('00:00:03', '00:00:99'));
   });
 
@@ -69,7 +69,7 @@ describe('a change of a node', () => {
   });
 });
 
-describe('a node with another name', () => {
+describe('a renamed node', () => {
   it('keeps its other values', () => {
     expect(
       renameNodes(
@@ -94,11 +94,11 @@ describe('a removed node', () => {
     expect(parse(removeNodes(quick, ['n1', 'n2', 'n3'])).nodes).toBeNull();
   });
 
-  it.each([['n9', /no node n9/]])('cannot be %s, which is not there', (name, message) => {
+  it.each([['n9', /no node n9/]])('cannot be %s, which does not exist', (name, message) => {
     expect(() => removeNodes(quick, [name])).toThrow(message);
   });
 
-  it('must not stand in braces with all others', () => {
+  it('must not be in a flow mapping with the others', () => {
     expect(() => removeNodes('nodes: { n1: { id: 1 } }\n', ['n1'])).toThrow(/in braces/);
   });
 });

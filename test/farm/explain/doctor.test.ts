@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 import type { Node } from '../../../src/farm/config/farm.ts';
-import { diagnose, type ServerCard, type ServerFacts, type TriedPort, wantedPorts } from '../../../src/farm/explain/doctor.ts';
+import { diagnose, type ServerNic, type ServerFacts, type TriedPort, wantedPorts } from '../../../src/farm/explain/doctor.ts';
 import { tryPorts } from '../../../src/farm/explain/doctor-ports.ts';
 import type { Finding } from '../../../src/farm/explain/finding.ts';
 import { selectNodes } from '../../../src/farm/select-nodes.ts';
@@ -22,7 +22,7 @@ const farm = parseFarm(text(), '/lab');
 const ports = (service?: string, found: TriedPort['found'] = 'taken'): readonly TriedPort[] =>
   wantedPorts(farm).map((port) => ({ ...port, found: port.service === service ? found : 'free' }));
 
-const eth1: ServerCard = { up: true, carrier: true, addresses: [{ address: ipv4('10.11.0.1'), prefix: 24 }] };
+const eth1: ServerNic = { up: true, carrier: true, addresses: [{ address: ipv4('10.11.0.1'), prefix: 24 }] };
 const well: ServerFacts = {
   isRoot: true,
   serving: false,
@@ -36,14 +36,14 @@ const well: ServerFacts = {
   builtImages: new Set(['debian-13']),
   serverAccounts: undefined,
   overlayFaults: [],
-  mostNeighbours: 1024,
+  maxNeighbours: 1024,
 };
 
 const troubles = (findings: readonly Finding[]): readonly string[] =>
   findings.filter(({ state }) => state !== 'ok').map(({ state, check, says, remedy }) => `${state} ${check}: ${says} -> ${remedy ?? ''}`);
 
 describe('farm doctor', () => {
-  it('finds nothing wrong on a server that is right', () => {
+  it('finds no problem on a healthy server', () => {
     expect(troubles(diagnose(farm, well))).toEqual([]);
     expect(diagnose(farm, well).map(({ check }) => check)).toEqual([
       'network main',
@@ -106,7 +106,7 @@ describe('farm doctor', () => {
     expect(troubles(diagnose(noted, well))).toEqual([expect.stringContaining(`warn farm.yaml: kernel_args of node n1: iPXE cannot pass "${word}"`)]);
   });
 
-  it('warns of kernel arguments that are too long together with the words of the farm', () => {
+  it('warns if kernel arguments are too long once farm adds its own', () => {
     const long = (length: number) => parseFarm(text('', `profiles: { default: { kernel_args: [${'x'.repeat(length)}] } }`), '/lab');
     expect(troubles(diagnose(long(1800), well))).toEqual([]);
     expect(troubles(diagnose(long(2000), well))).toEqual([
@@ -130,12 +130,12 @@ describe('farm doctor', () => {
     if (node === undefined) throw new Error('no node');
     const far: Node = { ...node, network: { ...node.network, link: { kind: 'relayed', via: 'main', interface: 'eth1' } } };
     const found = (each: Node, mostNeighbours?: number) =>
-      troubles(diagnose({ ...farm, nodes: Array.from({ length: 1000 }, () => each) }, { ...well, mostNeighbours }));
+      troubles(diagnose({ ...farm, nodes: Array.from({ length: 1000 }, () => each) }, { ...well, maxNeighbours: mostNeighbours }));
     expect(found(node, 1024)).toEqual([expect.stringMatching(/^warn nodes: 1000 .* 1024 .* -> sysctl -w net\.ipv4\.neigh\.default\.gc_thresh3=2000/)]);
     expect([found(node, 4096), found(node, undefined), found(far, 1024)]).toEqual([[], [], []]);
   });
 
-  it('names each DHCP option for which UEFI firmware would drop a reply once, where it stands', () => {
+  it('reports once, with its location, each DHCP option that makes UEFI drop a reply', () => {
     const odd = parseFarm(
       text(
         ', options: { mtu: { type: u32, value: 9000 } }',
@@ -189,7 +189,7 @@ describe('farm doctor', () => {
     expect(troubles(found)).toEqual(wanted.map((start) => expect.stringContaining(start)));
   });
 
-  it('misses the other DHCP server in a network that needs one', () => {
+  it('reports a missing external DHCP server in a network that needs one', () => {
     const proxy = parseFarm(text(', dhcp: proxy'), '/lab');
     expect(troubles(diagnose(proxy, well))[0]).toMatch(/^bad other DHCP, main: nobody gives addresses here/);
     expect(troubles(diagnose(proxy, { ...well, otherServers: new Map([['main', { kind: 'heard', servers: [ipv4('10.11.0.254')] }]]) }))).toEqual([]);

@@ -1,4 +1,4 @@
-// Tests the words of `farm dhcp why`: each step, and the key in farm.yaml of each option.
+// Tests the output of `farm dhcp why`: each step, and each option's farm.yaml key.
 import { describe, expect, it, test } from 'vitest';
 import { ipv4, mac } from '../../../src/base/addresses.ts';
 import type { BootPlan } from '../../../src/boot/plan.ts';
@@ -8,8 +8,8 @@ import { startLeaseTime } from '../../../src/dhcp/leases/lease-time.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 import type { Node } from '../../../src/farm/config/farm.ts';
 import { indexFarm } from '../../../src/farm/config/registry.ts';
-import { type AskedFarm, type DhcpQuestion, type DhcpWhy, explainDhcp } from '../../../src/farm/explain/explain-dhcp.ts';
-import { bootPlan, dhcpQuestions } from '../../../src/farm/planning.ts';
+import { type ExplainContext, type DhcpQuery, type DhcpExplanation, explainDhcp } from '../../../src/farm/explain/explain-dhcp.ts';
+import { bootPlan, createDhcpCallbacks } from '../../../src/farm/planning.ts';
 
 const farm = parseFarm(
   `name: lab
@@ -33,33 +33,33 @@ nodes:
   '/f',
 );
 const built = (node: Node): BootPlan | undefined => bootPlan(farm, node, { images: { current: (name) => `${name}/0123456789ab` }, kernelArgs: [] });
-const stranger = mac('52:54:00:99:99:99');
+const unknownMachine = mac('52:54:00:99:99:99');
 const uuid = '4c4c4544-0035-3010-8054-b4c04f4e4431';
 
 const register = () => ({ reason: 'registering', detail: '' }) as const;
 
-function asked(plan = built, leases: readonly LeaseEntry[] = [], of = farm): AskedFarm {
+function asked(plan = built, leases: readonly LeaseEntry[] = [], of = farm): ExplainContext {
   const registry = indexFarm(of);
   const table = new LeaseTable(() => false);
   for (const lease of leases) table.book.replay(lease);
   return {
     farm: of,
     registry,
-    questions: dhcpQuestions({ published: { ...registry, farm: of } }, plan, register),
+    callbacks: createDhcpCallbacks({ published: { ...registry, farm: of } }, plan, register),
     plan,
     leases: { table, time: startLeaseTime(1000, 0, undefined) },
   };
 }
 
-function why(question: DhcpQuestion, plan = built): DhcpWhy {
+function why(question: DhcpQuery, plan = built): DhcpExplanation {
   return explainDhcp(asked(plan), question);
 }
 
-function about(answer: DhcpWhy, what: string): readonly string[] {
+function about(answer: DhcpExplanation, what: string): readonly string[] {
   return answer.steps.filter((step) => step.about === what).map(({ says }) => says);
 }
 
-it('says that beside another server a node gets its boot file from us, and no address, lease or options', () => {
+it('says that in proxy mode a node gets a boot file but no address, lease or options', () => {
   const answer = why({ mac: mac('52:54:00:00:00:03'), firmware: 'bios' });
   expect(answer).toMatchObject({ verdict: 'node', node: 'n3', address: '10.14.0.10', options: [] });
   expect(about(answer, 'address')).toEqual(['none from farm: the other server has to give it 10.14.0.10, nodes.n3.ip']);
@@ -71,21 +71,21 @@ it.each([
   ['it has', 2000, /^10\.11\.0\.105, leased to it \(farm leases\)$/],
   ['it had', 500, /^10\.11\.0\.105, which it had, if it is free; else one of 10\.11\.0\.100-/],
 ])('names the leased address that %s', (_what, end, says) => {
-  const lease = { lease: ipv4('10.11.0.105'), net: 'main', key: '01525400999999', mac: stranger, at: 1, end };
+  const lease = { lease: ipv4('10.11.0.105'), net: 'main', key: '01525400999999', mac: unknownMachine, at: 1, end };
   const others = [
     { ...lease, lease: ipv4('10.12.0.105'), net: 'lab2' },
     { ...lease, lease: ipv4('10.11.0.106'), mac: mac('52:54:00:99:99:98'), key: '0000' },
   ];
-  const address = (question: DhcpQuestion) => about(explainDhcp(asked(built, [...others, lease]), question), 'address')[0];
-  expect(address({ mac: stranger })).toMatch(says);
-  expect(address({ mac: stranger, clientId: Buffer.from(lease.key, 'hex') })).toMatch(says);
+  const address = (question: DhcpQuery) => about(explainDhcp(asked(built, [...others, lease]), question), 'address')[0];
+  expect(address({ mac: unknownMachine })).toMatch(says);
+  expect(address({ mac: unknownMachine, clientId: Buffer.from(lease.key, 'hex') })).toMatch(says);
   expect(address({ mac: mac('52:54:00:99:99:97') })).toMatch(/^10\.11\.0\.100, if it is free; else one of 10/);
 });
 
 it('finds the lease of a system that sent a client id of its own', () => {
-  const lease: LeaseEntry = { lease: ipv4('10.11.0.150'), net: 'main', key: 'ff00112233', mac: stranger, at: 1, end: null };
-  expect(explainDhcp(asked(built, [lease]), { mac: stranger })).toMatchObject({ verdict: 'lease', address: '10.11.0.150' });
-  expect(explainDhcp(asked(built, [lease]), { mac: stranger, clientId: Buffer.from('ff4455', 'hex') }).address).toBe('10.11.0.100');
+  const lease: LeaseEntry = { lease: ipv4('10.11.0.150'), net: 'main', key: 'ff00112233', mac: unknownMachine, at: 1, end: null };
+  expect(explainDhcp(asked(built, [lease]), { mac: unknownMachine })).toMatchObject({ verdict: 'lease', address: '10.11.0.150' });
+  expect(explainDhcp(asked(built, [lease]), { mac: unknownMachine, clientId: Buffer.from('ff4455', 'hex') }).address).toBe('10.11.0.100');
 });
 
 it('says that a machine gets no address because the dynamic range is full', () => {
@@ -93,16 +93,16 @@ it('says that a machine gets no address because the dynamic range is full', () =
     { length: 100 },
     (_, index): LeaseEntry => ({ lease: ipv4(`10.11.0.${100 + index}`), net: 'main', key: `01${index}`, at: 1, end: null }),
   );
-  const answer = explainDhcp(asked(built, leases), { mac: stranger });
+  const answer = explainDhcp(asked(built, leases), { mac: unknownMachine });
   expect(answer).toMatchObject({ verdict: 'silence', boot: [], options: [] });
   expect(about(answer, 'address')).toEqual(['none: every address of main from 10.11.0.100 to 10.11.0.199 is in use']);
 });
 
-it('calls an option without a name of its own as farm.yaml does', () => {
+it('shows an unnamed option by its farm.yaml key', () => {
   expect(why({ mac: mac('52:54:00:00:00:01') }).options.find(({ code }) => code === 224)?.name).toBe('vendor-x(224)');
 });
 
-it('says what the operating system of a node gets on a card that has not its address', () => {
+it('says what a node’s OS gets on a NIC that does not hold its address', () => {
   const text = (unknown: string) => `name: lab
 unknown: ${unknown}
 networks: { main: { interface: eth1, address: 10.11.0.1/24, dynamic: 10.11.0.100-10.11.0.199 } }
@@ -111,10 +111,10 @@ nodes:
 `;
   const explained = (unknown: string) => {
     const several = parseFarm(text(unknown), '/f');
-    const world = asked(built, [], several);
+    const environment = asked(built, [], several);
     const inUse = () => mac('52:54:00:00:00:01');
-    const questions = dhcpQuestions({ published: { ...world.registry, farm: several } }, built, register, inUse);
-    return [1, 2].map((card) => explainDhcp({ ...world, questions }, { mac: mac(`52:54:00:00:00:0${card}`) }));
+    const questions = createDhcpCallbacks({ published: { ...environment.registry, farm: several } }, built, register, inUse);
+    return [1, 2].map((nic) => explainDhcp({ ...environment, callbacks: questions }, { mac: mac(`52:54:00:00:00:0${nic}`) }));
   };
   const [own, other] = explained('lease');
   expect([own, other].map((answer) => [answer?.verdict, answer?.address])).toEqual([
@@ -132,7 +132,7 @@ it('shows the name of a boot file without the NUL that ends it', () => {
   expect(
     explainDhcp(
       asked(() => undefined, [], parseFarm(text, '/f')),
-      { mac: stranger },
+      { mac: unknownMachine },
     ).options.find(({ code }) => code === 67)?.value,
   ).toBe('phone.cfg');
 });
@@ -140,7 +140,7 @@ it('shows the name of a boot file without the NUL that ends it', () => {
 it('says which options UEFI firmware does not get, because it would drop the reply', () => {
   const text =
     'name: lab\nunknown: lease\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24, dynamic: 10.11.0.9-10.11.0.9, options: { 42: { type: hex, value: 0a0b00 } } } }\n';
-  const { options } = explainDhcp(asked(built, [], parseFarm(text, '/f')), { mac: stranger });
+  const { options } = explainDhcp(asked(built, [], parseFarm(text, '/f')), { mac: unknownMachine });
   expect(options.filter(({ notForUefi }) => notForUefi !== undefined)).toMatchObject([{ code: 42, notForUefi: 'it has 3 bytes, not a multiple of 4' }]);
 });
 
@@ -158,7 +158,7 @@ it('says which options of farm.yaml the answer does not hold', () => {
   ]);
 });
 
-describe('why a node gets what it gets', () => {
+describe('the explanation for a node', () => {
   const answer = why({ mac: mac('52:54:00:00:00:01') });
 
   it('names network, identity, address and lease', () => {
@@ -194,13 +194,13 @@ describe('why a node gets what it gets', () => {
   });
 });
 
-describe('who it is taken for', () => {
-  test.each<[string, DhcpQuestion, string, readonly string[]]>([
-    ['its GUID, after its MAC address', { mac: stranger, uuid }, 'node n2', ["MAC address 52:54:00:99:99:99 is no node's", `GUID ${uuid} is n2's`]],
+describe('client identification', () => {
+  test.each<[string, DhcpQuery, string, readonly string[]]>([
+    ['its GUID, after its MAC address', { mac: unknownMachine, uuid }, 'node n2', ["MAC address 52:54:00:99:99:99 is no node's", `GUID ${uuid} is n2's`]],
     ["its MAC address, not another node's GUID", { mac: mac('52:54:00:00:00:01'), uuid }, 'node n1', ["MAC address 52:54:00:00:00:01 is n1's"]],
     [
       'nobody',
-      { mac: stranger, clientId: Buffer.from('01aa', 'hex') },
+      { mac: unknownMachine, clientId: Buffer.from('01aa', 'hex') },
       'lease ',
       ["MAC address 52:54:00:99:99:99 is no node's", "client id 01aa is no node's"],
     ],
@@ -219,15 +219,15 @@ describe('who it is taken for', () => {
   });
 });
 
-describe('why a stranger gets what it gets', () => {
-  test.each<[string, DhcpQuestion, DhcpWhy['verdict'], string, RegExp]>([
-    ['a lease', { mac: stranger }, 'lease', 'policy', /^unknown is lease/],
-    ['for the time of its network', { mac: stranger }, 'lease', 'lease', /^90m, networks.main.lease_time$/],
-    ['from the range of its network', { mac: stranger }, 'lease', 'address', /10.11.0.100-10.11.0.199, networks.main.dynamic/],
-    ['a place in the registry', { mac: stranger, relay: ipv4('10.12.0.3') }, 'register', 'policy', /^networks.lab2.unknown is register: .* up to 5, for 1h/],
-    ['nothing', { mac: stranger, relay: ipv4('10.13.0.3') }, 'silence', 'policy', /^networks.quiet.unknown is ignore/],
-    ['nothing from a network that the farm does not have', { mac: stranger, relay: ipv4('10.99.0.3') }, 'silence', 'network', /^none: the relay 10.99.0.3/],
-    ['nothing where another server gives addresses', { mac: stranger, relay: ipv4('10.14.0.3') }, 'silence', 'policy', /proxy: another server gives/],
+describe('the explanation for an unknown machine', () => {
+  test.each<[string, DhcpQuery, DhcpExplanation['verdict'], string, RegExp]>([
+    ['a lease', { mac: unknownMachine }, 'lease', 'policy', /^unknown is lease/],
+    ['for the time of its network', { mac: unknownMachine }, 'lease', 'lease', /^90m, networks.main.lease_time$/],
+    ['from the range of its network', { mac: unknownMachine }, 'lease', 'address', /10.11.0.100-10.11.0.199, networks.main.dynamic/],
+    ['a place in the registry', { mac: unknownMachine, relay: ipv4('10.12.0.3') }, 'register', 'policy', /^networks.lab2.unknown is register: .* up to 5, for 1h/],
+    ['nothing', { mac: unknownMachine, relay: ipv4('10.13.0.3') }, 'silence', 'policy', /^networks.quiet.unknown is ignore/],
+    ['nothing from a network that the farm does not have', { mac: unknownMachine, relay: ipv4('10.99.0.3') }, 'silence', 'network', /^none: the relay 10.99.0.3/],
+    ['nothing where another server gives addresses', { mac: unknownMachine, relay: ipv4('10.14.0.3') }, 'silence', 'policy', /proxy: another server gives/],
   ])('%s', (_, question, verdict, what, says) => {
     const answer = why(question);
     expect(answer.verdict).toBe(verdict);

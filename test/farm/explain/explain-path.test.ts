@@ -6,14 +6,14 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { mac } from '../../../src/base/addresses.ts';
 import { systemClock } from '../../../src/base/clock.ts';
-import { atOnce } from '../../../src/base/steps.ts';
+import { runToCompletion } from '../../../src/base/steps.ts';
 import { pathText } from '../../../src/cli/files/explain.ts';
 import { privateDirectory } from '../../../src/farm/config/directory.ts';
 import { tagClient } from '../../../src/farm/config/farm.ts';
 import { addNodes } from '../../../src/farm/edit/add-nodes.ts';
 import { initFarm } from '../../../src/farm/edit/init-farm.ts';
 import { explainNode } from '../../../src/farm/explain/explain-node.ts';
-import type { PathWhy } from '../../../src/farm/explain/explain-path.ts';
+import type { PathExplanation } from '../../../src/farm/explain/explain-path.ts';
 import { Images } from '../../../src/farm/images/images.ts';
 import { LiveFarm, type Published } from '../../../src/farm/published/live.ts';
 import { formatMtree, type ManifestEntry } from '../../../src/image/formats/mtree.ts';
@@ -70,7 +70,7 @@ function served(name: string): { readonly tree: LayeredTree; readonly store: Pri
   const base = new Images(directory, published.overlay).base('debian-13/0123456789ab');
   const node = published.byName.get(name);
   if (base === undefined || node === undefined) throw new Error(`no ${name}`);
-  const store = atOnce(PrivateStore.opening(privateDirectory(directory, name), base, tagClient(published.farm, node)));
+  const store = runToCompletion(PrivateStore.opening(privateDirectory(directory, name), base, tagClient(published.farm, node)));
   const options = {
     store,
     client: tagClient(published.farm, node),
@@ -81,11 +81,11 @@ function served(name: string): { readonly tree: LayeredTree; readonly store: Pri
   return { store, tree: new LayeredTree(options) };
 }
 
-function why(path: string, node = 'n1', more: Partial<Parameters<typeof explainNode>[2]> = {}): PathWhy {
+function why(path: string, node = 'n1', more: Partial<Parameters<typeof explainNode>[2]> = {}): PathExplanation {
   return explainNode(directory, published, { node, path, ...more });
 }
 
-/** Returns the end of the answer, without the way to it. */
+/** Returns the result without the resolution steps. */
 function answer(path: string, node = 'n1'): string {
   const { verdict, object, leads, missing } = why(path, node);
   return verdict === 'absent' ? `absent: ${missing}` : `${object?.layer} ${object?.stored} at ${leads}`;
@@ -179,7 +179,7 @@ describe('farm explain', () => {
     expect(() => why('/', 'n9')).toThrow(expect.objectContaining({ code: 'node.unknown' }));
   });
 
-  it('prints a page that people can read', () => {
+  it('prints a readable report', () => {
     const text = pathText(why('/etc/motd')).replaceAll(directory, 'FARM');
     expect(text).toBe(
       [
@@ -197,7 +197,7 @@ describe('farm explain', () => {
     expect(pathText(why('/etc/none'))).toContain('n1 finds nothing at /etc/none: all versions are for other nodes');
   });
 
-  it('changes nothing beside a running server, and gives the same answers', async () => {
+  it('changes nothing while a server runs, and agrees with it', async () => {
     const { tree, store } = served('n1');
     const etc = tree.lookup(tree.root, 'etc');
     const variable = tree.lookup(tree.root, 'var');

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type Ipv4, ipv4, ipv4Any, type Mac, mac, macBytes } from '../../../src/base/addresses.ts';
 import type { BootPlan } from '../../../src/boot/plan.ts';
-import { answerDhcp, type DhcpAnswer } from '../../../src/dhcp/answer.ts';
+import { answerDhcp, type DhcpDecision } from '../../../src/dhcp/answer.ts';
 import type { LeaseEntry } from '../../../src/dhcp/leases/lease-entry.ts';
 import { LeaseTable } from '../../../src/dhcp/leases/lease-table.ts';
 import { startLeaseTime } from '../../../src/dhcp/leases/lease-time.ts';
@@ -13,8 +13,8 @@ import { bootClient } from '../../../src/dhcp/pxe.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 import type { Network, Node } from '../../../src/farm/config/farm.ts';
 import { indexFarm } from '../../../src/farm/config/registry.ts';
-import { type DhcpQuestion, explainDhcp } from '../../../src/farm/explain/explain-dhcp.ts';
-import { bootPlan, dhcpQuestions } from '../../../src/farm/planning.ts';
+import { type DhcpQuery, explainDhcp } from '../../../src/farm/explain/explain-dhcp.ts';
+import { bootPlan, createDhcpCallbacks } from '../../../src/farm/planning.ts';
 import { message, pxeRom } from '../../dhcp/packets.ts';
 import { goldenPayloads } from '../../support/dhcp-goldens.ts';
 
@@ -42,7 +42,7 @@ const recorded = new Map(
   }),
 );
 
-const cards = ['52:54:00:00:00:01', '52:54:00:00:00:02', '52:54:00:00:00:03', 'b8:27:eb:00:00:04'].map(mac);
+const nics = ['52:54:00:00:00:01', '52:54:00:00:00:02', '52:54:00:00:00:03', 'b8:27:eb:00:00:04'].map(mac);
 const uuid = '4c4c4544-0035-3010-8054-b4c04f4e4431';
 const clientId = Buffer.from('ff00112233', 'hex');
 const circuitId = Buffer.from('port 7');
@@ -64,14 +64,14 @@ const farms = fc.record({
   loader: fc.constantFrom('auto', 'ipxe', 'pxelinux', 'grub', 'shim'),
   boot: fc.constantFrom('default', 'local'),
   isBuilt: fc.boolean(),
-  leases: fc.array(fc.record({ at: fc.nat(2), card: fc.constantFrom(...cards, mac('52:54:00:00:00:09')), hasEnded: fc.boolean() }), { maxLength: 6 }),
+  leases: fc.array(fc.record({ at: fc.nat(2), card: fc.constantFrom(...nics, mac('52:54:00:00:00:09')), hasEnded: fc.boolean() }), { maxLength: 6 }),
 });
 
-/** Machines with a card, and sometimes more identifiers; most are strangers. */
+/** Machines with a MAC address and sometimes other identifiers; most are unregistered. */
 const machines = fc
   .tuple(
-    fc.constantFrom(...cards),
-    fc.constantFrom<Omit<DhcpQuestion, 'mac'>>(
+    fc.constantFrom(...nics),
+    fc.constantFrom<Omit<DhcpQuery, 'mac'>>(
       {},
       {},
       {},
@@ -83,7 +83,7 @@ const machines = fc
     ),
     fc.constantFrom(undefined, undefined, undefined, undefined, undefined, undefined, ...['10.11.0.1', '10.12.0.1', '10.13.0.254', '10.99.0.1'].map(ipv4)),
   )
-  .map(([card, says, relay]): DhcpQuestion => ({ mac: card, ...says, ...(relay === undefined ? {} : { relay }) }));
+  .map(([nic, says, relay]): DhcpQuery => ({ mac: nic, ...says, ...(relay === undefined ? {} : { relay }) }));
 
 type Generated = typeof farms extends fc.Arbitrary<infer Value> ? Value : never;
 
@@ -96,7 +96,7 @@ function farmText({ networks, homes, unknown, loader, boot }: Generated): string
     const own = isPossible(each.unknown, each) ? `, unknown: ${each.unknown}` : '';
     return `  net${index}: { ${link}, dhcp: ${each.dhcp}, range: 10.${11 + index}.0.10-10.${11 + index}.0.20${dynamic}${own} }`;
   });
-  const identities = [`mac: "${cards[0]}"`, `uuid: ${uuid}`, `client_id: "${clientId.toString('hex')}"`, `relay_port: { circuit: "${circuitId}" }`];
+  const identities = [`mac: "${nics[0]}"`, `uuid: ${uuid}`, `client_id: "${clientId.toString('hex')}"`, `relay_port: { circuit: "${circuitId}" }`];
   return [
     'name: lab',
     `unknown: ${networks.some((each) => isPossible(unknown, each)) ? unknown : 'ignore'}`,
@@ -108,8 +108,8 @@ function farmText({ networks, homes, unknown, loader, boot }: Generated): string
   ].join('\n');
 }
 
-/** Returns the DISCOVER that the machine sends from the network `from`, through a relay if the server has no card there. */
-function sent(packet: DhcpPacket, machine: DhcpQuestion, from: Network | undefined): Buffer {
+/** Returns the machine's DISCOVER from network `from`, relayed if the server has no interface there. */
+function sent(packet: DhcpPacket, machine: DhcpQuery, from: Network | undefined): Buffer {
   const relay = machine.relay ?? (from?.link.kind === 'relayed' ? ipv4('10.13.0.254') : ipv4Any);
   const options = new Map(packet.options);
   options.delete(option.clientIdentifier);
@@ -121,9 +121,9 @@ function sent(packet: DhcpPacket, machine: DhcpQuestion, from: Network | undefin
 }
 
 function leaseLines(leases: Generated['leases']): readonly LeaseEntry[] {
-  return leases.map(({ at, card, hasEnded }, index): LeaseEntry => {
-    const key = `01${card.replaceAll(':', '')}`;
-    return { lease: ipv4(`10.${11 + at}.0.${100 + (index % 2)}`), net: `net${at}`, key, mac: card, at: now - 1000, end: hasEnded ? now - 1 : now + 60_000 };
+  return leases.map(({ at, card: nic, hasEnded }, index): LeaseEntry => {
+    const key = `01${nic.replaceAll(':', '')}`;
+    return { lease: ipv4(`10.${11 + at}.0.${100 + (index % 2)}`), net: `net${at}`, key, mac: nic, at: now - 1000, end: hasEnded ? now - 1 : now + 60_000 };
   });
 }
 
@@ -132,13 +132,13 @@ interface Said {
   readonly file: string | undefined;
 }
 
-function saidBy(reply: DhcpAnswer): Said | undefined {
+function saidBy(reply: DhcpDecision): Said | undefined {
   if (reply.kind === 'silence') return undefined;
   const { yiaddr } = reply.packet;
   return { address: yiaddr === ipv4Any ? undefined : yiaddr, file: reply.exchange.file };
 }
 
-test('farm dhcp why names the address, the boot file or the silence that the server answers with', () => {
+test('farm dhcp why predicts the server’s address, boot file or lack of reply', () => {
   const seen = new Set<string>();
   fc.assert(
     fc.property(farms, machines, (generated, machine) => {
@@ -147,7 +147,7 @@ test('farm dhcp why names the address, the boot file or the silence that the ser
       const images = { current: (name: string) => (generated.isBuilt ? `${name}/0123456789ab` : undefined) };
       const plan = (node: Node): BootPlan | undefined => bootPlan(farm, node, { images, kernelArgs: [] });
       const register = ({ mac }: { readonly mac?: Mac }) => ({ reason: 'registering', detail: `${mac}` }) as const;
-      const questions = () => dhcpQuestions({ published: { ...registry, farm } }, plan, register);
+      const questions = () => createDhcpCallbacks({ published: { ...registry, farm } }, plan, register);
       const leases = (): LeaseTable => {
         const table = new LeaseTable(() => false);
         for (const line of leaseLines(generated.leases)) table.book.replay(line);
@@ -155,11 +155,11 @@ test('farm dhcp why names the address, the boot file or the silence that the ser
       };
 
       const time = startLeaseTime(now, 0, undefined);
-      const why = explainDhcp({ farm, registry, questions: questions(), plan, leases: { table: leases(), time } }, machine);
+      const why = explainDhcp({ farm, registry, callbacks: questions(), plan, leases: { table: leases(), time } }, machine);
       const from = farm.networks.find(({ name }) => name === why.network);
       const server = from?.server ?? ipv4('10.11.0.1');
       const answers = [...recorded].map(([client, packet]) => {
-        const context = { server, names: [], questions: questions(), leases: leases(), now, port: 67 } as const;
+        const context = { server, names: [], callbacks: questions(), leases: leases(), now, port: 67 } as const;
         return { client, reply: answerDhcp(decodePacket(sent(packet, machine, from)), context) };
       });
 

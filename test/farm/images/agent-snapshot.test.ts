@@ -1,11 +1,11 @@
-// Tests which nodes get the agent's startup snapshot, and that it is no fault in an image.
+// Tests which nodes get the agent's startup snapshot, and that image verification accepts it.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { parseIpv4 } from '../../../src/base/addresses.ts';
 import { Images } from '../../../src/farm/images/images.ts';
-import { plainPrograms, snapshotName } from '../../../src/image/agent-snapshot.ts';
+import { agentScripts, snapshotName } from '../../../src/image/agent-snapshot.ts';
 import { overlayArchive } from '../../../src/image/making/overlay-archive.ts';
 import { openBuildDirectory, publish } from '../../../src/image/publish.ts';
 import { verifyVersion } from '../../../src/image/verify.ts';
@@ -26,7 +26,7 @@ afterEach(() => rmSync(farm, { recursive: true }));
 
 /** Returns the programs of an agent as files of the overlay. */
 function agent(text: string): readonly OverlayFile[] {
-  return plainPrograms.map((name) => {
+  return agentScripts.map((name) => {
     const path = join(farm, name);
     writeFileSync(path, text);
     return { path: `usr/lib/farm/${name}`, mode: 0o755, uid: 0, gid: 0, body: { kind: 'file', path: Buffer.from(path), stamp: text }, size: text.length };
@@ -36,7 +36,7 @@ function agent(text: string): readonly OverlayFile[] {
 /** Builds the same image again, with a snapshot of the agent with this text. */
 async function buildAgain(text: string): Promise<void> {
   const building = openBuildDirectory(join(farm, 'images/test'));
-  writeFileSync(join(building, snapshotName(plainPrograms.map(() => Buffer.from(text)))), `snapshot of ${text}`);
+  writeFileSync(join(building, snapshotName(agentScripts.map(() => Buffer.from(text)))), `snapshot of ${text}`);
   await publish(building, join(farm, 'images/test'), version);
 }
 
@@ -48,7 +48,7 @@ function served(overlay: readonly OverlayFile[]): string | undefined {
   return content?.kind === 'file' ? readFileSync(content.path, 'utf8') : undefined;
 }
 
-test('nodes get the snapshot of the agent that the server has, and none of another', async () => {
+test('nodes get only the snapshot that matches the server’s agent', async () => {
   expect(served(agent('one'))).toBeUndefined();
   await buildAgain('one');
   expect(served(agent('one'))).toBe('snapshot of one');
@@ -58,7 +58,7 @@ test('nodes get the snapshot of the agent that the server has, and none of anoth
   expect(served(agent('one'))).toBe('snapshot of one');
 });
 
-test('a snapshot is no fault of the image, and a stray file is', async () => {
+test('verification accepts a snapshot but reports a stray file', async () => {
   await buildAgain('one');
   const directory = join(farm, 'images/test', version);
   const faults = () => verifyVersion(directory, version, JSON.parse(readFileSync(join(directory, 'manifest.json'), 'utf8')), () => {});
@@ -67,7 +67,7 @@ test('a snapshot is no fault of the image, and a stray file is', async () => {
   expect(faults()).toEqual([{ path: 'agent.snapshot', says: 'does not belong there' }]);
 });
 
-test('a node with its root in memory does without', async () => {
+test('a node with its root in memory gets no snapshot', async () => {
   await buildAgain('one');
   const base = new Images(farm, agent('one')).base(`test/${version}`);
   if (base === undefined) throw new Error('no image');

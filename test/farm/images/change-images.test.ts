@@ -1,4 +1,4 @@
-// Changing images while a farm serves them: nodes go on with the version that they booted.
+// Tests changing images while they are served: nodes stay on the version they booted.
 
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

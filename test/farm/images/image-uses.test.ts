@@ -1,6 +1,6 @@
 // The nodes that need a version of an image, and the versions that gc removes.
 import { describe, expect, it } from 'vitest';
-import { imageUses, nodeReasons, sortOut } from '../../../src/farm/images/image-uses.ts';
+import { imageUses, nodeReasons, planRetention } from '../../../src/farm/images/image-uses.ts';
 
 const image = {
   name: 'small',
@@ -25,7 +25,7 @@ const uses = imageUses(
 );
 
 describe('the uses of a version', () => {
-  it('are the nodes that run from it, and nodes with files over it that are off, silent or no more in the farm', () => {
+  it('are nodes running it, and off, silent or removed nodes with private files over it', () => {
     expect(Object.fromEntries(uses)).toEqual({
       'small/cc': { running: ['n1'], written: ['n2'] },
       'small/aa': { running: [], written: ['n3'] },
@@ -45,7 +45,7 @@ describe('the uses of a version', () => {
 
 describe('garbage', () => {
   const removed = (keep: number, of = uses): string =>
-    sortOut(image, of, keep)
+    planRetention(image, of, keep)
       .filter(({ why }) => why.length === 0)
       .map(({ version }) => version)
       .join(' ');
@@ -61,8 +61,8 @@ describe('garbage', () => {
     expect(removed(keep, of)).toBe(expected);
   });
 
-  it('is told from needed versions, which have all their reasons', () => {
-    expect(sortOut(image, uses, 2).map(({ version, why }) => `${version}: ${why.join('; ')}`)).toEqual([
+  it('is distinguished from needed versions, which list their reasons', () => {
+    expect(planRetention(image, uses, 2).map(({ version, why }) => `${version}: ${why.join('; ')}`)).toEqual([
       'ee: one of the newest 2',
       'dd: current; one of the newest 2',
       'cc: n1 runs from it; what n2 wrote is over it',

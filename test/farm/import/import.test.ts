@@ -1,6 +1,6 @@
 // Importing the lists of machines of other programs.
 import { describe, expect, it } from 'vitest';
-import { sentence } from '../../../src/base/errors.ts';
+import { errorMessage } from '../../../src/base/errors.ts';
 import { refusalLines } from '../../../src/farm/edit/refusal.ts';
 import { formatOf, type ImportFormat, importNodes } from '../../../src/farm/import/formats.ts';
 import type { Imported } from '../../../src/farm/import/imported.ts';
@@ -10,12 +10,12 @@ const read = (text: string): Imported => importNodes(text, 'list', formatOf(text
 const brief = ({ nodes }: Imported): readonly unknown[] =>
   nodes.map(({ name, mac, address, tags }) => [name, mac, address, tags].filter((value) => value !== undefined && String(value) !== ''));
 
-/** Returns all that is wrong with a list: the error if nothing can be read, or a line for each fault of a machine. */
-function faultsOf(text: string, format: ImportFormat = formatOf(text)): string {
+/** Returns the fatal error of a list, or one line per machine error. */
+function importErrors(text: string, format: ImportFormat = formatOf(text)): string {
   try {
     return importNodes(text, 'list', format).refused.flatMap(refusalLines).join('\n');
   } catch (error) {
-    return sentence(error);
+    return errorMessage(error);
   }
 }
 
@@ -63,8 +63,8 @@ class "foo" { match if substring (option vendor-class-identifier, 0, 4) = "SUNW"
     ['host a { hardware ethernet nonsense; }', /list:1: a: "nonsense" is not a MAC/],
     ['option x "y;', /quote is not closed/],
     ['{'.repeat(40), /nested too deeply/],
-  ])('%s is refused with its place', (broken, message) => {
-    expect(faultsOf(broken, 'dhcpd')).toMatch(message);
+  ])('%s is rejected with its location', (broken, message) => {
+    expect(importErrors(broken, 'dhcpd')).toMatch(message);
   });
 });
 
@@ -103,7 +103,7 @@ dhcp-hostsfile=/etc/more
 });
 
 describe('Warewulf nodes.conf', () => {
-  it('gives each node by its primary card', () => {
+  it('identifies each node by its primary NIC', () => {
     const text = `nodeprofiles:
   default:
     comment: This profile is automatically included for each node
@@ -149,7 +149,7 @@ describe('a table', () => {
     ]);
     expect(ignored).toEqual([`list:2: the GUID ${factory}, which many boards share`, `list:3: the GUID ${factory}, which many boards share`]);
     expect(read(`mac,uuid\n,${factory}\n`).nodes[0]?.uuid).toBe(factory);
-    expect(faultsOf('mac,uuid\n52:54:00:00:00:01,nonsense\n')).toMatch(/nonsense is no GUID/);
+    expect(importErrors('mac,uuid\n52:54:00:00:00:01,nonsense\n')).toMatch(/nonsense is no GUID/);
   });
 
   it.each([
@@ -158,8 +158,8 @@ describe('a table', () => {
     ['mac,ip\n52:54:00:00:00:01,10.0.0.300', /list:2: 52:54:00:00:00:01: 10\.0\.0\.300 is not an IPv4/],
     ['mac,id\n"52:54:00:00:00:01,1', /list:2: a quote is not closed/],
     ['', /it is empty/],
-  ])('%j is refused with its place', (text, message) => {
-    expect(faultsOf(text, 'csv')).toMatch(message);
+  ])('%j is rejected with its location', (text, message) => {
+    expect(importErrors(text, 'csv')).toMatch(message);
   });
 });
 
@@ -175,11 +175,11 @@ describe('farm’s own list', () => {
     ['nodes:\n  n1: { uuid: "zz" }', /uuid cannot be "zz"/],
     ['nodes: {', /list:1:9: /],
   ])('%j is refused', (text, message) => {
-    expect(faultsOf(text, 'yaml')).toMatch(message);
+    expect(importErrors(text, 'yaml')).toMatch(message);
   });
 });
 
-describe('a list with several faults', () => {
+describe('a list with several errors', () => {
   it.each<[ImportFormat, string, string]>([
     [
       'csv',
@@ -197,7 +197,7 @@ describe('a list with several faults', () => {
       'list:1: pc1: "x" is not a MAC address; write twelve hex digits, e.g. 52:54:00:12:34:56, 52-54-00-12-34-56 or 5254.0012.3456\nlist:3: pc3: 01:00:5e:00:00:01 cannot be a machine\'s MAC address; zero, broadcast and multicast addresses belong to no card; read the one on its label or in its boot screen',
     ],
   ])('of %s has a line for each, and the other machines', (format, text, faults) => {
-    expect(faultsOf(text, format)).toBe(faults);
+    expect(importErrors(text, format)).toBe(faults);
     expect(importNodes(text, 'list', format).nodes.map(({ name }) => name)).toEqual(['pc2']);
   });
 
@@ -247,7 +247,7 @@ describe('a table of a spreadsheet', () => {
   });
 
   it('has the line of a row below cells with several lines', () => {
-    expect(faultsOf('\nname,mac,note\n"pc1",525400000001,"a\nb"\npc2,"x\ny",c\n"pc3",z,\n')).toMatch(/list:5: pc2: [\s\S]*list:7: pc3: /);
+    expect(importErrors('\nname,mac,note\n"pc1",525400000001,"a\nb"\npc2,"x\ny",c\n"pc3",z,\n')).toMatch(/list:5: pc2: [\s\S]*list:7: pc3: /);
   });
 
   it.each([
@@ -259,7 +259,7 @@ describe('a table of a spreadsheet', () => {
   });
 
   it('has no characters that control a terminal', () => {
-    expect(faultsOf(listText(bytes('name,mac\npc1,\x1b[2J\x9b2J\n'), 'list'))).not.toMatch(/[^\P{Cc}\n]/u);
+    expect(importErrors(listText(bytes('name,mac\npc1,\x1b[2J\x9b2J\n'), 'list'))).not.toMatch(/[^\P{Cc}\n]/u);
   });
 });
 
@@ -307,9 +307,9 @@ describe('a short list', () => {
     expect([read(text).ignored, read(text).refused]).toEqual([notes, []]);
   });
 
-  it('has a complaint for each wrong line', () => {
-    expect(faultsOf('525400000001 a1\nx a2\n')).toMatch(/^list:2: a2: "x" is not a MAC address/);
-    expect(faultsOf('[{"mac": "525400000001"},\n{"name": "a2", "mac": "x"}]')).toMatch(/^list:2: a2: "x" is not a MAC address/);
-    expect(faultsOf('[1]')).toMatch(/^list: expected names with values/);
+  it('has an error for each invalid line', () => {
+    expect(importErrors('525400000001 a1\nx a2\n')).toMatch(/^list:2: a2: "x" is not a MAC address/);
+    expect(importErrors('[{"mac": "525400000001"},\n{"name": "a2", "mac": "x"}]')).toMatch(/^list:2: a2: "x" is not a MAC address/);
+    expect(importErrors('[1]')).toMatch(/^list: expected names with values/);
   });
 });

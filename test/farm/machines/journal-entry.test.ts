@@ -1,11 +1,11 @@
-// Damaged lines in the journals: those of seen machines are left out and named, those of boot actions are refused.
+// Corrupt journal lines are skipped and reported for observed machines, but rejected for boot actions.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Mac } from '../../../src/base/addresses.ts';
 import { readActions } from '../../../src/farm/machines/action-store.ts';
-import { Observatory, readObserved } from '../../../src/farm/machines/observatory.ts';
+import { BootStateStore, readObserved } from '../../../src/farm/machines/boot-state-store.ts';
 
 let farm: string;
 beforeEach(() => {
@@ -26,19 +26,19 @@ describe('the journal of seen machines', () => {
     expect(readObserved(farm).machines).toEqual([{ ...machine, stage: 'kernel', since: 5, lastSeen: 5, detail: 'kernel', reached: { dhcp: 1, kernel: 5 } }]);
   });
 
-  it.each([[null], [{ mac }], [{ mac, stage: 'flying', at: 5 }], [{ machine: { mac, stage: 'dhcp' } }]])('leaves out and names the line %j', async (line) => {
+  it.each([[null], [{ mac }], [{ mac, stage: 'flying', at: 5 }], [{ machine: { mac, stage: 'dhcp' } }]])('skips and reports the line %j', async (line) => {
     const seen = (stage: string, at: number) => ({ mac, stage, at });
     write('observed', seen('dhcp', 1), line, seen('kernel', 5));
     expect(readObserved(farm)).toMatchObject({ machines: [{ mac, stage: 'kernel' }], damaged: [expect.stringContaining(JSON.stringify(line))] });
     const events: object[] = [];
-    const observatory = new Observatory(farm, (_level, event, fields) => events.push({ event, ...fields }));
-    expect(observatory.get(mac)).toMatchObject({ stage: 'kernel' });
+    const bootStateStore = new BootStateStore(farm, (_level, event, fields) => events.push({ event, ...fields }));
+    expect(bootStateStore.get(mac)).toMatchObject({ stage: 'kernel' });
     expect(events).toMatchObject([{ event: 'observed.damaged', lines: 1, error: expect.stringContaining(JSON.stringify(line)) }]);
-    await observatory.close();
+    await bootStateStore.close();
     expect(readObserved(farm).damaged).toEqual([]);
   });
 
-  it('leaves out and names a line that is no JSON', () => {
+  it('skips and reports a line that is not JSON', () => {
     writeFileSync(join(farm, 'state/observed'), `{"mac":"${mac}","stage":"dhcp","at":1}\n\0\0\0\n{"mac":"${mac}","stage":"menu","at":2}\n`);
     expect(readObserved(farm)).toMatchObject({ machines: [{ stage: 'menu' }], damaged: [expect.stringMatching(/observed line 2 is not valid JSON/)] });
   });

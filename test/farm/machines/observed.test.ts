@@ -1,4 +1,4 @@
-// The stages that a machine passes on its way to a member of the cluster.
+// Tests a machine's boot stages up to cluster membership.
 import { describe, expect, it } from 'vitest';
 import { type Ipv4, mac } from '../../../src/base/addresses.ts';
 import { type BootStage, beginsBoot, isSilent, observe, type SeenMachine } from '../../../src/farm/machines/observed.ts';
@@ -23,11 +23,11 @@ describe('a machine', () => {
     expect(seen(['dhcp', 2], ['loader', 3], ['kernel', 4], ['loader', 5])).toMatchObject({ stage: 'kernel', lastSeen: 5000 });
   });
 
-  it('boots anew when its ROM asks again', () => {
+  it('starts a new boot when its ROM sends a new request', () => {
     expect(seen(['dhcp', 2], ['kernel', 4], ['up', 21], ['dhcp', 100])).toMatchObject({ stage: 'dhcp', bootedAt: 100_000, reached: { dhcp: 100_000 } });
   });
 
-  it('is in the same boot while its ROM repeats itself', () => {
+  it('stays in the same boot while its ROM retransmits', () => {
     expect(seen(['dhcp', 2], ['dhcp', 6], ['dhcp', 14])).toMatchObject({ stage: 'dhcp', bootedAt: 2000, lastSeen: 14_000 });
   });
 
@@ -39,7 +39,7 @@ describe('a machine', () => {
     expect(seen(['up', 50])).toMatchObject({ stage: 'up', bootedAt: undefined });
   });
 
-  it('is silent when its agent says nothing for three reports', () => {
+  it('is silent after three missed reports', () => {
     const machine = seen(['dhcp', 2], ['up', 20])!;
     expect(isSilent(machine, 34_000)).toBe(false);
     expect(isSilent(machine, 36_000)).toBe(true);
@@ -48,12 +48,12 @@ describe('a machine', () => {
 });
 
 describe('a DHCP message', () => {
-  it('begins a boot if a ROM sends it, but not an operating system', () => {
+  it('starts a boot if sent by a ROM, but not by an OS', () => {
     expect(beginsBoot('rom', seen(['dhcp', 1], ['loader', 2]), 3000)).toBe(true);
     expect(beginsBoot('none', undefined, 3000)).toBe(false);
   });
 
-  it('begins a boot if an iPXE sends it that this server has not just handed out', () => {
+  it('starts a boot if sent by an iPXE that this server did not just serve', () => {
     expect(beginsBoot('ipxe', undefined, 3000)).toBe(true);
     expect(beginsBoot('ipxe', seen(['up', 1]), 3000)).toBe(true);
     expect(beginsBoot('ipxe', seen(['dhcp', 1], ['loader', 2]), 3000)).toBe(false);

@@ -1,4 +1,4 @@
-// Strangers that become nodes: the rules, and the way into farm.yaml.
+// Tests automatic registration of unknown machines in farm.yaml.
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,15 +11,15 @@ import { loadFarm } from '../../../src/farm/config/config.ts';
 import { initFarm } from '../../../src/farm/edit/init-farm.ts';
 import { Registrar } from '../../../src/farm/machines/register.ts';
 import { noRegistration, type RegisterEvent, type RegisterOutcome, type RegisterPolicy, registerStep } from '../../../src/farm/machines/register-rules.ts';
-import { dhcpQuestions } from '../../../src/farm/planning.ts';
+import { createDhcpCallbacks } from '../../../src/farm/planning.ts';
 import { LiveFarm } from '../../../src/farm/published/live.ts';
 import { farmOf, message, nodeMac, pxeRom, requestedAddress, serverIdentifier } from '../../dhcp/packets.ts';
 import { verdict } from '../../dhcp/verdict.ts';
 
 const rom: BootClient = { firmware: 'bios', loader: 'rom', http: false, pxe: true, bootp: false, architectures: [0], features: new Set() };
 const policy: RegisterPolicy = { scope: '', limit: 2, windowSeconds: 60, profile: 'default' };
-const card = (number: number): Mac => mac(`52:54:00:00:00:${number.toString(16).padStart(2, '0')}`);
-const seen = (number: number, client = rom, scope = ''): RegisterEvent => ({ kind: 'seen', mac: card(number), network: 'main', scope, client });
+const nic = (number: number): Mac => mac(`52:54:00:00:00:${number.toString(16).padStart(2, '0')}`);
+const seen = (number: number, client = rom, scope = ''): RegisterEvent => ({ kind: 'seen', mac: nic(number), network: 'main', scope, client });
 const published = (...policies: readonly RegisterPolicy[]): RegisterEvent => ({ kind: 'published', policies, isNode: () => false });
 
 /** Every outcome of events that happen at given milliseconds. */
@@ -93,7 +93,7 @@ describe('registering', () => {
     expect(verdicts([0, published(policy)], ...events)).toEqual(expected);
   });
 
-  it('begins anew with another policy, but not with the nodes that it adds', () => {
+  it('resets when the policy changes, but not when it adds nodes', () => {
     expect(verdicts([0, published(policy)], [1, seen(1)], [2, seen(2)], [3, published({ ...policy })], [4, seen(3)])).toEqual([
       'new',
       'new',
@@ -104,8 +104,8 @@ describe('registering', () => {
 
   it('does not count machines that could not be added, and pauses after them', () => {
     const [, first] = run([0, published(policy)], [1, seen(1)]);
-    const newcomers = [...(first?.registration.newcomers.values() ?? [])];
-    expect(verdicts([0, published(policy)], [1, seen(1)], [2, { kind: 'failed', newcomers }], [3, seen(1)], [31_000, seen(1)], [31_001, seen(2)])).toEqual([
+    const newNodes = [...(first?.registration.pendingNodes.values() ?? [])];
+    expect(verdicts([0, published(policy)], [1, seen(1)], [2, { kind: 'failed', pendingNodes: newNodes }], [3, seen(1)], [31_000, seen(1)], [31_001, seen(2)])).toEqual([
       'new',
       'adding a machine',
       'new',
@@ -129,7 +129,7 @@ describe('registering', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.integer({ min: -100_000, max: 100_000 }), event), { maxLength: 40 }), (events) => {
         const outcomes = run([0, published(policy)], ...events);
-        const added = outcomes.flatMap(({ verdict }) => (verdict?.kind === 'new' ? [verdict.newcomer.mac] : []));
+        const added = outcomes.flatMap(({ verdict }) => (verdict?.kind === 'new' ? [verdict.pendingNode.mac] : []));
         expect(added.length).toBeLessThanOrEqual(policy.limit);
         expect(new Set(added).size).toBe(added.length);
       }),
@@ -162,62 +162,62 @@ describe('the registrar', () => {
   const ask = ({ live, registrar }: ReturnType<typeof farm>, number: number): string => {
     const network = live.published.farm.networks[0];
     if (network === undefined) throw new Error('no network');
-    return registrar.seen({ mac: card(number), link: ipv4('10.11.0.1'), client: rom }, network).reason;
+    return registrar.seen({ mac: nic(number), link: ipv4('10.11.0.1'), client: rom }, network).reason;
   };
 
   it('adds machines in the order seen, with the next names, ids and addresses', async () => {
-    const world = farm('10.11.0.10-10.11.0.99');
-    expect([3, 1, 3, 2].map((number) => ask(world, number))).toEqual(['registering', 'registering', 'registering', 'registering']);
+    const environment = farm('10.11.0.10-10.11.0.99');
+    expect([3, 1, 3, 2].map((number) => ask(environment, number))).toEqual(['registering', 'registering', 'registering', 'registering']);
     await vi.advanceTimersByTimeAsync(500);
-    await world.live.reload();
-    expect(loadFarm(world.directory).nodes.map(({ name, mac: of, address }) => [name, of, address])).toEqual([
-      ['n1', card(3), '10.11.0.10'],
-      ['n2', card(1), '10.11.0.11'],
-      ['n3', card(2), '10.11.0.12'],
+    await environment.live.reload();
+    expect(loadFarm(environment.directory).nodes.map(({ name, mac: of, address }) => [name, of, address])).toEqual([
+      ['n1', nic(3), '10.11.0.10'],
+      ['n2', nic(1), '10.11.0.11'],
+      ['n3', nic(2), '10.11.0.12'],
     ]);
-    expect([4, 5].map((number) => ask(world, number))).toEqual(['registering', 'unknown-machine']);
-    await world.registrar.close();
-    expect(world.log).toEqual(['register.node n1', 'register.node n2', 'register.node n3', 'register.closed limit', 'register.node n4']);
+    expect([4, 5].map((number) => ask(environment, number))).toEqual(['registering', 'unknown-machine']);
+    await environment.registrar.close();
+    expect(environment.log).toEqual(['register.node n1', 'register.node n2', 'register.node n3', 'register.closed limit', 'register.node n4']);
   });
 
   it('adds a machine that boots with the address of another DHCP server, because farm gives none before it is a node', async () => {
-    const world = farm('10.11.0.10-10.11.0.99');
-    const questions = dhcpQuestions(world.live, () => undefined, world.registrar.seen);
+    const environment = farm('10.11.0.10-10.11.0.99');
+    const questions = createDhcpCallbacks(environment.live, () => undefined, environment.registrar.seen);
     const taken = message('request', [...pxeRom, serverIdentifier('10.11.0.99'), requestedAddress('10.11.0.150')]);
-    expect(verdict(taken, { ...farmOf(), questions })).toBe('silence other-server');
-    await world.registrar.close();
-    expect(loadFarm(world.directory).nodes.map(({ mac: of }) => of)).toEqual([nodeMac]);
+    expect(verdict(taken, { ...farmOf(), callbacks: questions })).toBe('silence other-server');
+    await environment.registrar.close();
+    expect(loadFarm(environment.directory).nodes.map(({ mac: of }) => of)).toEqual([nodeMac]);
   });
 
   it('adds machines as long as there is an address, and logs the reason for the next one', async () => {
-    const world = farm('10.11.0.10-10.11.0.11');
-    for (const number of [1, 2, 3, 4]) ask(world, number);
+    const environment = farm('10.11.0.10-10.11.0.11');
+    for (const number of [1, 2, 3, 4]) ask(environment, number);
     await vi.advanceTimersByTimeAsync(500);
-    await world.live.reload();
-    expect(loadFarm(world.directory).nodes.map(({ mac: of }) => of)).toEqual([card(1), card(2)]);
-    expect(world.log.filter((line) => line.startsWith('register.failed'))).toEqual([`register.failed ${card(3)}`]);
-    expect(ask(world, 3)).toBe('unknown-machine');
-    await world.registrar.close();
+    await environment.live.reload();
+    expect(loadFarm(environment.directory).nodes.map(({ mac: of }) => of)).toEqual([nic(1), nic(2)]);
+    expect(environment.log.filter((line) => line.startsWith('register.failed'))).toEqual([`register.failed ${nic(3)}`]);
+    expect(ask(environment, 3)).toBe('unknown-machine');
+    await environment.registrar.close();
   });
 
   it('answers machines while another command changes farm.yaml, and adds all after that', async () => {
-    const world = farm('10.11.0.10-10.11.0.99');
+    const environment = farm('10.11.0.10-10.11.0.99');
     const other = spawn('sleep', ['60']);
-    writeFileSync(join(world.directory, 'farm.yaml.lock'), String(other.pid));
-    expect(ask(world, 1)).toBe('registering');
+    writeFileSync(join(environment.directory, 'farm.yaml.lock'), String(other.pid));
+    expect(ask(environment, 1)).toBe('registering');
     await vi.advanceTimersByTimeAsync(500);
-    expect(ask(world, 2)).toBe('registering');
-    expect(loadFarm(world.directory).nodes).toEqual([]);
+    expect(ask(environment, 2)).toBe('registering');
+    expect(loadFarm(environment.directory).nodes).toEqual([]);
     other.kill();
-    await world.registrar.close();
-    expect(loadFarm(world.directory).nodes.map(({ mac: of }) => of)).toEqual([card(1), card(2)]);
+    await environment.registrar.close();
+    expect(loadFarm(environment.directory).nodes.map(({ mac: of }) => of)).toEqual([nic(1), nic(2)]);
   });
 
   it('logs the end of the window without a request', async () => {
-    const world = farm('10.11.0.10-10.11.0.99');
+    const environment = farm('10.11.0.10-10.11.0.99');
     vi.advanceTimersByTime(1_805_000);
-    expect(world.log).toEqual(['register.closed time']);
-    expect(ask(world, 1)).toBe('unknown-machine');
-    await world.registrar.close();
+    expect(environment.log).toEqual(['register.closed time']);
+    expect(ask(environment, 1)).toBe('unknown-machine');
+    await environment.registrar.close();
   });
 });

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ipv4, mac } from '../../../src/base/addresses.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 import { type BootStage, observe, type SeenMachine } from '../../../src/farm/machines/observed.ts';
-import { farmStatus, nothingTold } from '../../../src/farm/machines/status.ts';
+import { farmStatus, noAgentReports } from '../../../src/farm/machines/status.ts';
 
 const farm = parseFarm(
   `name: lab
@@ -20,8 +20,8 @@ function seen(last: number, stage: BootStage, address: string, at: number): Seen
 }
 
 function shown(...machines: readonly SeenMachine[]): unknown {
-  const { nodes, unknown } = farmStatus(farm, machines, nothingTold, true, 1000);
-  return { nodes: nodes.map(({ name, mac: card, stage }) => [name, card, stage]), unknown: unknown.map(({ mac: card }) => card) };
+  const { nodes, unknown } = farmStatus(farm, machines, noAgentReports, true, 1000);
+  return { nodes: nodes.map(({ name, mac: nic, stage }) => [name, nic, stage]), unknown: unknown.map(({ mac: nic }) => nic) };
 }
 
 const n1 = ['n1', '52:54:00:00:00:01', 'off'];
@@ -29,16 +29,16 @@ const n1 = ['n1', '52:54:00:00:00:01', 'off'];
 describe('a node without a MAC address', () => {
   it('is off until it asks', () => expect(shown()).toEqual({ nodes: [n1, ['n2', undefined, 'off']], unknown: [] }));
 
-  it('has the stage of its card, which is no stranger', () => {
+  it('has the stage of its NIC, which is not listed as unknown', () => {
     expect(shown(seen(2, 'kernel', '10.11.0.12', 5))).toEqual({ nodes: [n1, ['n2', '52:54:00:00:00:02', 'kernel']], unknown: [] });
   });
 
-  it('has the stage of the last card that had its address', () => {
-    const cards = [seen(3, 'up', '10.11.0.12', 9), seen(2, 'kernel', '10.11.0.12', 5)];
-    expect(shown(...cards)).toEqual({ nodes: [n1, ['n2', '52:54:00:00:00:03', 'up']], unknown: ['52:54:00:00:00:02'] });
+  it('has the stage of the last NIC that had its address', () => {
+    const nics = [seen(3, 'up', '10.11.0.12', 9), seen(2, 'kernel', '10.11.0.12', 5)];
+    expect(shown(...nics)).toEqual({ nodes: [n1, ['n2', '52:54:00:00:00:03', 'up']], unknown: ['52:54:00:00:00:02'] });
   });
 
-  it('has the stage neither of a stranger that leased its address nor of another node that has moved', () => {
+  it('does not inherit the stage of an unknown machine that leased its address, or of a node that moved', () => {
     const machines = [seen(2, 'seen', '10.11.0.12', 5), seen(1, 'dhcp', '10.11.0.12', 6)];
     expect(shown(...machines)).toEqual({
       nodes: [

@@ -1,4 +1,4 @@
-// One bad file in the overlays costs that file alone: the farm is published, and the file is named.
+// A bad overlay file is reported and does not keep the farm from being published.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -55,10 +55,10 @@ describe('a farm whose overlays have a bad file', () => {
       { file, error: expect.stringMatching(/for node n2: "node.mac" is not there/), kept: 'this file where it can be rendered' },
     ]);
     expect(logged).toMatchObject([{ event: 'config.rejected', file, hint: expect.stringMatching(/farm.yaml/) }]);
-    expect(() => live.refuseFaults()).toThrow(/for node n2/);
+    expect(() => live.assertOverlaysValid()).toThrow(/for node n2/);
   });
 
-  it('keeps the last good version of a template, renders it for new nodes, and logs the fault once', async () => {
+  it('keeps the last good template, renders it for new nodes, and logs the error once', async () => {
     const name = 'etc/name$$HOST={{node.name}}$$.hbs';
     overlay(name, 'I am {{node.name}}');
     const live = open();
@@ -87,7 +87,7 @@ describe('a farm whose overlays have a bad file', () => {
   it.each([
     ['is a FIFO', (path: string) => execFileSync('mkfifo', [path])],
     ['has a wrong line', (path: string) => writeFileSync(path, 'one two three\n')],
-  ])('makes openmosix.map of farm.yaml if the own map %s', (_, make) => {
+  ])('generates openmosix.map from farm.yaml if the custom map %s', (_, make) => {
     make(join(directory, 'overlays/root/etc/openmosix.map'));
     const live = open();
     expect(live.published.openmosixMap).toMatch(/10\.11\.0\./);

@@ -63,12 +63,12 @@ it('a file belongs to the user and group of that name in each image', async () =
   expect(owner(live, `debian-13/${versions[0]}`, 'etc/numbers')).toEqual([12, 34]);
 });
 
-it('an unknown name costs this file alone, is named, and is right as soon as an image has the user', async () => {
+it('an unknown owner affects only that file, is reported, and resolves once an image has the user', async () => {
   const version = await image('debian-13', '', 'munge:x:111:\n');
   const file = overlay('etc/key.hbs', key);
   const live = open();
   expect(live.faults).toMatchObject([{ file, error: `${file}:1: image debian-13 has no user munge`, kept: 'nothing of this file' }]);
-  expect(() => live.refuseFaults()).toThrow(/no user munge/);
+  expect(() => live.assertOverlaysValid()).toThrow(/no user munge/);
   expect(['key', 'good', 'numbers'].map((name) => owner(live, `debian-13/${version}`, `etc/${name}`))).toEqual([undefined, [0, 0], [12, 34]]);
   const next = await image('debian-13', 'munge:x:105:110::/:\n', 'munge:x:111:\n');
   expect(live.faults).toEqual([]);

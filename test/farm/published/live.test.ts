@@ -26,7 +26,7 @@ it('the served farm changes when the file behind a symlink farm.yaml changes', a
   rmSync(top, { recursive: true });
 });
 
-it('the served farm stays as it is when somebody writes to the file behind a symlink of an overlay', async () => {
+it('the served farm ignores writes to the target of an overlay symlink', async () => {
   const top = mkdtempSync(join(tmpdir(), 'farm-live-'));
   const directory = join(top, 'lab');
   initFarm(directory, { interface: 'eth1', address: '10.11.0.1/24' }, []);

@@ -1,12 +1,12 @@
-// openmosix.map, made from farm.yaml or written by a person, and the news of nodes about each other.
+// Tests generated and hand-written openmosix.map, and the server's view of the cluster.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { type Facts, noFlags } from '../../../src/cluster/entry.ts';
+import { type NodeFacts, noFlags } from '../../../src/cluster/entry.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 import { ClusterView, monitorNode } from '../../../src/farm/machines/cluster-view.ts';
-import { checkMap, farmMap, mapInForce, ownMapPath } from '../../../src/farm/published/own-map.ts';
+import { checkMap, farmMap, effectiveMap, ownMapPath } from '../../../src/farm/published/own-map.ts';
 
 const farm = parseFarm(
   `name: lab
@@ -31,17 +31,17 @@ describe('openmosix.map', () => {
   beforeEach(() => rmSync(ownMapPath(directory), { force: true }));
 
   test('is made from farm.yaml, with the same bytes each time', () => {
-    const { text, file, warnings } = mapInForce(farm, directory);
+    const { text, file, warnings } = effectiveMap(farm, directory);
     expect([text, file, warnings]).toEqual([farmMap(farm), undefined, []]);
     expect(text).toBe('# openmosix.map of the farm lab, made from its farm.yaml\n# n1 to n2\n1 10.11.0.11 2\n# n7\n7 10.11.0.17 1\n');
   });
 
-  test("is the person's in the overlays, byte for byte, with what disagrees with the registry", () => {
+  test('is taken verbatim from the overlays, with registry conflicts reported', () => {
     const path = ownMapPath(directory);
     mkdirSync(dirname(path), { recursive: true });
     const text = '# by hand\n1 n1 1\n3 n2.farm.lan 1\n900 10.11.0.200 1\n';
     writeFileSync(path, text);
-    expect(mapInForce(farm, directory)).toEqual({
+    expect(effectiveMap(farm, directory)).toEqual({
       text,
       file: path,
       warnings: [
@@ -50,9 +50,9 @@ describe('openmosix.map', () => {
       ],
     });
     writeFileSync(path, '1 n1\n');
-    expect(() => mapInForce(farm, directory)).toThrow(expect.objectContaining({ code: 'map.invalid' }));
+    expect(() => effectiveMap(farm, directory)).toThrow(expect.objectContaining({ code: 'map.invalid' }));
     writeFileSync(path, '1 nobody 1\n');
-    expect(() => mapInForce(farm, directory)).toThrow(expect.objectContaining({ code: 'map.host' }));
+    expect(() => effectiveMap(farm, directory)).toThrow(expect.objectContaining({ code: 'map.host' }));
   });
 
   test('has no warnings if it was made from farm.yaml', () => {
@@ -61,7 +61,7 @@ describe('openmosix.map', () => {
 });
 
 describe('the cluster as the server sees it', () => {
-  const facts = (speed: number): Facts => ({ flags: noFlags, guests: 0, version: '0.1.0', speed, cpus: 1, measures: undefined });
+  const facts = (speed: number): NodeFacts => ({ flags: noFlags, guests: 0, version: '0.1.0', speed, cpus: 1, measures: undefined });
 
   test('has the latest news about each node, from any other node', () => {
     const view = new ClusterView();

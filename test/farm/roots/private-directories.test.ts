@@ -1,4 +1,4 @@
-// Private trees of a running farm: limits, wiping, trees that somebody removes, and missing images.
+// Tests private trees of a running farm: limits, wiping, external deletion and missing images.
 
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -15,9 +15,9 @@ import { NodeViews } from '../../../src/farm/roots/views.ts';
 import { formatMtree } from '../../../src/image/formats/mtree.ts';
 import { whenReady } from '../../../src/nfs/not-ready.ts';
 import type { Tree } from '../../../src/tree/tree.ts';
-import { nfsWorld } from '../../support/nfs-world.ts';
+import { nfsEnvironment } from '../../support/nfs-fixture.ts';
 import { Nfs3Client } from '../../support/nfs3-client.ts';
-import { isRoot } from '../../tree/disk/world.ts';
+import { isRoot } from '../../tree/disk/fixture.ts';
 
 const clock = { now: () => 1_800_000_000_000 };
 const n1 = ipv4('10.11.0.10');
@@ -87,7 +87,7 @@ function names(tree: Tree): readonly string[] {
 }
 
 describe('a quota', () => {
-  it("is the node's own or its profile's, and another one in farm.yaml holds at once", async () => {
+  it('comes from the node or its profile, and changes apply at once', async () => {
     const { directory, live, mounted } = openFarm();
     const tree = await mounted();
     expect(tree.space()).toMatchObject({ totalBytes: 8192, totalObjects: 50 });
@@ -116,7 +116,7 @@ describe('the reserve', () => {
 });
 
 describe('a file that was removed while a program had it open', () => {
-  it('is gone when the node has booted anew, and not before', async () => {
+  it('is deleted only when the node reboots', async () => {
     const { mounted } = openFarm();
     const tree = await mounted('/test/000000000001');
     const open = '.nfs00000000800000010000002a';
@@ -135,7 +135,7 @@ describe('a tree that is being opened', () => {
     tree.create(tree.root, 'f', { kind: 'file' }, {});
     await first.views.close();
     const farm = openFarm(first.directory);
-    const { exchangeAs, handles, faults } = nfsWorld(tree, farm.views);
+    const { exchangeAs, handles, faults } = nfsEnvironment(tree, farm.views);
     return { ...farm, faults, client: new Nfs3Client(exchangeAs(n1)), root: handles.encode({ owner: 1, generation: tree.generation, object: tree.root }) };
   }
 
@@ -163,7 +163,7 @@ describe('a tree that is being opened', () => {
     expect([status, privateTrees(directory)]).toEqual([70, []]);
   });
 
-  it('fails the waiting calls if its journal is damaged, and opens once that is mended', async () => {
+  it('fails pending calls if its journal is corrupt, and opens once it is repaired', async () => {
     const { client, root, directory, faults } = await restarted();
     const journal = join(directory, 'state', 'private', 'n1', 'journal');
     const whole = readFileSync(journal);
@@ -198,8 +198,8 @@ describe('wiping', () => {
   });
 });
 
-describe('a tree that somebody removes while the server runs', () => {
-  it('is given up in memory as well, and logged', async () => {
+describe('a tree deleted while the server runs', () => {
+  it('is also dropped from memory, and logged', async () => {
     const { directory, views, mounted, until } = openFarm();
     const before = await mounted();
     before.create(before.root, 'f', { kind: 'file' }, {});
@@ -213,7 +213,7 @@ describe('a tree that somebody removes while the server runs', () => {
 });
 
 describe('a missing version of an image', () => {
-  it('is logged once with a remedy, and the files of the node are carried over to the current version', async () => {
+  it('is logged once with a hint, and the node’s files move to the current version', async () => {
     const first = openFarm();
     const old = await first.mounted();
     old.create(old.root, 'f', { kind: 'file' }, {});

@@ -14,7 +14,7 @@ profiles: { default: {} }
 const units = (farm = text) => new Map(socketUnits(parseFarm(farm, '/srv/lab')).map((unit) => [unit.name, unit.text.split('\n')]));
 
 describe('the socket units', () => {
-  it('are one for addresses, one for the port mapper, and one for each card with DHCP', () => {
+  it('are one for addresses, one for the port mapper, and one per DHCP interface', () => {
     expect([...units().keys()]).toEqual(['farm.socket', 'farm-portmap.socket', 'farm-ntp.socket', 'farm-dhcp-main.socket']);
   });
 
@@ -42,7 +42,7 @@ describe('the socket units', () => {
     ]);
   });
 
-  it('tie DHCP to its card, and name the card', () => {
+  it('bind DHCP to its interface by name', () => {
     expect(units().get('farm-dhcp-main.socket')).toEqual(
       expect.arrayContaining([
         'ListenDatagram=0.0.0.0:67',
@@ -68,7 +68,7 @@ describe('the service with sockets', () => {
   it.each([
     ['without shared paths', text, 'CAP_NET_RAW'],
     ['with some', text.replace('default: {}', 'default: { shared: [/home] }'), 'CAP_NET_RAW CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_MKNOD'],
-  ])('has the right to raw frames, and those to files if they are needed: %s', (_what, farm, capabilities) => {
+  ])('has the raw socket capability, and file capabilities if needed: %s', (_what, farm, capabilities) => {
     expect(service(farm)).toEqual(
       expect.arrayContaining([
         'Sockets=farm.socket farm-dhcp-main.socket',

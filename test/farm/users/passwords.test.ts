@@ -1,7 +1,7 @@
-// Tests made passwords and login names, and compares the hashes with those of this system's crypt(3), through perl.
+// Tests generated passwords and logins, and checks hashes against crypt(3) through Perl.
 import { describe, expect, it } from 'vitest';
 import { freeLogin, loginStem, splitName } from '../../../src/farm/users/login-names.ts';
-import { hashPassword, isUsableHash, makePassword, passwordFault } from '../../../src/farm/users/passwords.ts';
+import { hashPassword, isUsableHash, makePassword, passwordProblem } from '../../../src/farm/users/passwords.ts';
 import { crypt } from '../../support/crypt.ts';
 
 describe('a hash', () => {
@@ -26,7 +26,7 @@ describe('a password', () => {
   });
 
   it.each(['', 'a\tb', 'a\0', 'ü'.repeat(129)])('%# is refused, because nobody could log in with it', (password) => {
-    expect(passwordFault(password)).toBeDefined();
+    expect(passwordProblem(password)).toBeDefined();
   });
 });
 

@@ -1,6 +1,6 @@
 // Tests which files of mmdebstrap a root of busybox leaves out.
 import { expect, test } from 'vitest';
-import { isLeftOut } from '../../../src/image/boot/busybox.ts';
+import { isExcludedFromBusyboxRoot } from '../../../src/image/boot/busybox.ts';
 
 test.each([
   ['etc/apt', true],
@@ -18,5 +18,5 @@ test.each([
   ['var/lib/misc', false],
   ['usr/lib/x86_64-linux-gnu/libc.so.6', false],
 ])('a root of busybox leaves %s out: %s', (path, leftOut) => {
-  expect(isLeftOut(path)).toBe(leftOut);
+  expect(isExcludedFromBusyboxRoot(path)).toBe(leftOut);
 });

@@ -53,7 +53,7 @@ describe('the firmware of modules', () => {
     expect(findFirmware(new Map([['bnx2', module('a.fw')]]), join(top, 'lib/firmware')).files.size).toBe(0);
   });
 
-  test('is reported missing if a card does not work without it, and no version of it is there', () => {
+  test('is reported missing if a NIC requires it and no version exists', () => {
     write('lib/firmware/bnx2x/old.fw', 'x');
     const modules = new Map([
       ['qed', module('qed/values.bin')],

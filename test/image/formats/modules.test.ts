@@ -58,7 +58,7 @@ describe('the modules of an initramfs', () => {
     expect(selectModules(kernel, ['disk'])).toEqual(wanted);
   });
 
-  test('include every wired card and PHY and the modules to load before them, and no wireless card', () => {
+  test('include all wired NIC and PHY drivers with their prerequisites, but no wireless ones', () => {
     expect(selectModules(index, ['ethernet'])).toEqual([
       'kernel/drivers/dca/dca.ko.xz',
       `${net}/ethernet/intel/e1000.ko`,
@@ -102,7 +102,7 @@ kernel/net/sunrpc/sunrpc.ko:
     expect(plainModulePath('a/b.ko.zst')).toBe('a/b.ko');
   });
 
-  test('may depend on each other in a circle', () => {
+  test('may have circular dependencies', () => {
     const circle = readModuleIndex({
       dep: `${net}/ethernet/a.ko: ${net}/ethernet/b.ko\n${net}/ethernet/b.ko: ${net}/ethernet/a.ko\n`,
       builtin: files.builtin,

@@ -30,7 +30,7 @@ const sample: readonly ManifestEntry[] = [
 const hasBsdtar = spawnSync('bsdtar', ['--version']).error === undefined;
 
 describe('the image manifest', () => {
-  test('is mtree text that a person can read', () => {
+  test('is readable mtree text', () => {
     expect(formatMtree(sample).toString('latin1').split('\n')).toEqual([
       '#mtree',
       '. type=dir mode=0755 uid=0 gid=0 time=1767225600.000000000',

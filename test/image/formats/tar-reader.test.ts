@@ -182,11 +182,11 @@ describe('the reader', () => {
       const bytes = Buffer.from(seed);
       bytes[at] = byte;
       bytes[second] = other;
-      // A true checksum, or no change would go further than the header.
+      // Fix the checksum, or no mutation would get past the header check.
       const header = Math.floor(at / 512) * 512;
-      const mended = Buffer.concat([bytes.subarray(0, header), changed(bytes.subarray(header), () => {})]);
+      const fixed = Buffer.concat([bytes.subarray(0, header), changed(bytes.subarray(header), () => {})]);
       runs += 1;
-      await read(mended, [], true).catch((error: unknown) => expect(error).toBeInstanceOf(WireError));
+      await read(fixed, [], true).catch((error: unknown) => expect(error).toBeInstanceOf(WireError));
     }
     expect(runs).toBeGreaterThan(50);
   });

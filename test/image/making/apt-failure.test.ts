@@ -1,4 +1,4 @@
-// The last lines of real builds that have failed, and the sentences that they become.
+// Tests the messages derived from the output of real failed builds.
 import { expect, it } from 'vitest';
 import { aptFailure } from '../../../src/image/making/apt-failure.ts';
 

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import hook from '../../../src/helpers/image-unpack-kernel.sh' with { type: 'text' };
-import { asideName } from '../../../src/image/making/bootstrap.ts';
+import { stagingDirectoryName } from '../../../src/image/making/bootstrap.ts';
 
 const release = '6.12.1-amd64';
 let top: string;
@@ -25,7 +25,7 @@ afterEach(() => rmSync(top, { recursive: true }));
 /** The names in /lib/modules/RELEASE of the root. */
 function modules(): readonly string[] {
   const env = { PATH: `${top}/bin:${process.env['PATH']}`, MMDEBSTRAP_APT_CONFIG: '' };
-  const script = `kernel=linux-image-amd64\nbase=busybox\nloaders=\naside_name=${asideName}\n${hook}`;
+  const script = `kernel=linux-image-amd64\nbase=busybox\nloaders=\naside_name=${stagingDirectoryName}\n${hook}`;
   execFileSync('sh', ['-c', script, 'exec', join(top, 'root')], { env, stdio: 'pipe' });
   return readdirSync(join(top, 'root/usr/lib/modules', release)).sort();
 }

@@ -6,13 +6,13 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parseMtree } from '../../../src/image/formats/mtree.ts';
 import { importImage } from '../../../src/image/making/import.ts';
-import { hasApt, lacking } from '../../../src/image/making/lacks.ts';
-import { fileAt } from '../../../src/image/root/links.ts';
+import { hasApt, findMissingPrograms } from '../../../src/image/making/missing-programs.ts';
+import { resolveFileInRoot } from '../../../src/image/root/links.ts';
 import { rootSource } from '../../../src/image/root/root-source.ts';
 import type { Kind } from '../../../src/tree/tree.ts';
 import { makeBootableRoot } from '../../support/bootable-root.ts';
 import { makeImage } from '../../support/made-image.ts';
-import { isRoot } from '../../tree/disk/world.ts';
+import { isRoot } from '../../tree/disk/fixture.ts';
 
 describe('a program of a root', () => {
   const entry = (kind: Kind, target?: string) => ({ kind, target });
@@ -37,7 +37,7 @@ describe('a program of a root', () => {
     ['usr/sbin', false],
     ['sbin/none', false],
   ])('%s is found through symlinks as on the node: %s', (path, there) => {
-    expect(fileAt(root, path) !== undefined).toBe(there);
+    expect(resolveFileInRoot(root, path) !== undefined).toBe(there);
   });
 });
 
@@ -56,17 +56,17 @@ describe('a root of a container', () => {
     new Map<string, { readonly kind: Kind; readonly target: undefined }>(paths.map((path) => [path, { kind: 'file', target: undefined }]));
 
   it('lacks nothing if it has what a node needs', () => {
-    expect(lacking(rootOf(Object.keys(system)))).toEqual([]);
+    expect(findMissingPrograms(rootOf(Object.keys(system)))).toEqual([]);
     expect([hasApt(rootOf(Object.keys(system))), hasApt(rootOf([]))]).toEqual([true, false]);
   });
 
-  it.each(Object.entries(system).slice(1))('without /%s is told of the package %s', (path, name) => {
-    const lacks = lacking(rootOf(Object.keys(system).filter((each) => each !== path)));
+  it.each(Object.entries(system).slice(1))('without /%s gets a hint to install %s', (path, name) => {
+    const lacks = findMissingPrograms(rootOf(Object.keys(system).filter((each) => each !== path)));
     expect(lacks.map((lack) => lack.package)).toEqual([name]);
   });
 
   it('with only a shell lacks everything, /sbin/init first', () => {
-    const lacks = lacking(rootOf(['bin/sh']));
+    const lacks = findMissingPrograms(rootOf(['bin/sh']));
     expect(lacks[0]?.clause).toContain('no /sbin/init');
     expect(lacks.map((lack) => lack.package)).toEqual(['systemd-sysv', 'nodejs', 'udev', 'kmod', 'nfs-common', 'libnss-systemd']);
   });
@@ -115,7 +115,7 @@ describe('a root that is imported', { timeout: 60_000 }, () => {
     expect(paths(await imported(tar))).toEqual(expect.arrayContaining(['dev', 'proc', 'run', 'sys', 'tmp']));
   });
 
-  it.runIf(isRoot)('can be read by the user who has images/, whoever imports it and with whatever umask', async () => {
+  it.runIf(isRoot)('is readable by the owner of images/, regardless of importing user and umask', async () => {
     chownSync(images, 1234, 5678);
     const umask = process.umask(0o077);
     const directory = await imported(top).finally(() => process.umask(umask));

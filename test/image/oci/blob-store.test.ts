@@ -3,16 +3,16 @@ import { chownSync, lstatSync, mkdtempSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { blobStoreName, keepBlob } from '../../../src/image/oci/blob-store.ts';
-import { isRoot } from '../../tree/disk/world.ts';
+import { blobStoreName, cacheBlob } from '../../../src/image/oci/blob-store.ts';
+import { isRoot } from '../../tree/disk/fixture.ts';
 
-it.runIf(isRoot)('blobs that root has pulled go to the user who has images/', () => {
+it.runIf(isRoot)('blobs pulled by root belong to the owner of images/', () => {
   const images = mkdtempSync(join(tmpdir(), 'farm-blobs-'));
   const store = join(images, blobStoreName);
   chownSync(images, 1234, 5678);
   for (const what of ['whole', 'beginning'] as const) {
     writeFileSync(join(images, what), '');
-    keepBlob(store, what, join(images, what), what);
+    cacheBlob(store, what, join(images, what), what);
   }
   for (const path of ['.', 'whole', 'beginning.part']) expect(lstatSync(join(store, path))).toMatchObject({ uid: 1234, gid: 5678 });
   rmSync(images, { recursive: true });

@@ -9,8 +9,8 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { FarmError } from '../../../src/base/errors.ts';
 import { type Descriptor, readConfig, readManifest } from '../../../src/image/oci/documents.ts';
-import { sourceOf } from '../../../src/image/oci/import-source.ts';
-import { manifestFor, namedIn, savedNamed } from '../../../src/image/oci/select.ts';
+import { resolveImportSource } from '../../../src/image/oci/import-source.ts';
+import { manifestFor, selectByName, selectSavedImage } from '../../../src/image/oci/select.ts';
 import { unpackContainer } from '../../../src/image/oci/unpack-container.ts';
 import { RootWriter } from '../../../src/image/root/root-writer.ts';
 import { type LayerEntry, type LayoutParts, layerTar, writeLayout } from '../../support/container-layout.ts';
@@ -27,7 +27,7 @@ const hex = (text: string): string => createHash('sha256').update(text).digest('
 
 async function unpacked(text: string, more: Partial<typeof about> = {}) {
   const signal = AbortSignal.timeout(10_000);
-  const source = await sourceOf(text, false, { ...about, ...more }, signal);
+  const source = await resolveImportSource(text, false, { ...about, ...more }, signal);
   if (source.kind !== 'container') throw new Error(`${text} is a ${source.kind}`);
   rmSync(join(top, 'root'), { recursive: true, force: true });
   const root = new RootWriter(join(top, 'root'));
@@ -127,7 +127,7 @@ describe('a layout', () => {
   });
 });
 
-/** GNU.sparse.size and a map without a piece. */
+/** GNU.sparse.size with an empty sparse map. */
 function hole(size: number): Buffer {
   const record = (line: string): string => `${[line.length + 3, line.length + 4].find((each) => `${each} ${line}\n`.length === each)} ${line}\n`;
   const records = record(`GNU.sparse.size=${size}`) + record('GNU.sparse.map=');
@@ -176,9 +176,9 @@ describe('a docker save', () => {
   });
 });
 
-describe('the source that a person names', () => {
+describe('the source argument', () => {
   const kindOf = async (text: string, insecure = false): Promise<string> => {
-    const source = await sourceOf(text, insecure, about, AbortSignal.timeout(10_000));
+    const source = await resolveImportSource(text, insecure, about, AbortSignal.timeout(10_000));
     if (source.kind !== 'container') return source.kind;
     return source.place.kind === 'registry' ? `registry ${source.place.plain ? 'plain' : 'TLS'}` : source.place.kind;
   };
@@ -237,13 +237,13 @@ describe('the chosen image', () => {
 
   it('is the only one, or the one with the name', () => {
     const two = index(entry(undefined, 'v1'), entry(undefined, 'v2'));
-    expect(namedIn(two, 'v2', 'x').manifests).toEqual([entry(undefined, 'v2')]);
-    expect(() => namedIn(two, undefined, 'x')).toThrow(expect.objectContaining({ code: 'image.tag', hint: 'choose with --tag: v1, v2' }));
-    expect(() => namedIn(two, 'v3', 'x')).toThrow('x has no image v3');
-    expect(namedIn(index(entry(arm), entry(amd64)), undefined, 'x').manifests).toHaveLength(2);
+    expect(selectByName(two, 'v2', 'x').manifests).toEqual([entry(undefined, 'v2')]);
+    expect(() => selectByName(two, undefined, 'x')).toThrow(expect.objectContaining({ code: 'image.tag', hint: 'choose with --tag: v1, v2' }));
+    expect(() => selectByName(two, 'v3', 'x')).toThrow('x has no image v3');
+    expect(selectByName(index(entry(arm), entry(amd64)), undefined, 'x').manifests).toHaveLength(2);
     const saved = ['docker.io/library/x:1', 'y:1'].map((tag) => ({ Config: tag, RepoTags: [tag], Layers: [] }));
-    expect(savedNamed(saved, 'x:1', 'x').Config).toBe('docker.io/library/x:1');
-    expect(() => savedNamed(saved, undefined, 'x')).toThrow('several images');
+    expect(selectSavedImage(saved, 'x:1', 'x').Config).toBe('docker.io/library/x:1');
+    expect(() => selectSavedImage(saved, undefined, 'x')).toThrow('several images');
   });
 });
 

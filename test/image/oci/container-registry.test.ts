@@ -28,7 +28,7 @@ afterEach(() => {
   rmSync(top, { recursive: true });
 });
 
-/** Serves on a port of the loopback; every request is noted with what it carries. */
+/** Serves on a loopback port and records every request. */
 async function serve(answer: Answer): Promise<string> {
   const counts = new Map<string, number>();
   const server = createServer((request, response) => {
@@ -134,7 +134,7 @@ describe('a registry', () => {
     await expect(open(host).manifest()).rejects.toMatchObject({ code: 'registry.unreachable' });
   });
 
-  it('is asked again if it is overloaded, after the time that it wants', async () => {
+  it('is retried after the requested delay if overloaded', async () => {
     const host = await serve((_request, response, count) =>
       count < 3 ? response.writeHead(503, count === 1 ? { 'retry-after': '7' } : {}).end() : response.end(manifest),
     );

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { TarMember } from '../../../src/image/formats/tar-reader.ts';
-import { applyLayer, emptyRoot, holdMember, namesOf } from '../../../src/image/oci/layering.ts';
+import { applyLayer, emptyRoot, accountMember, namesOf } from '../../../src/image/oci/layering.ts';
 
 /** `a/` directory, `a` file, `a -> b` symlink, `a = b` hard link. */
 function member(text: string, mode = 0o644): TarMember {
@@ -12,7 +12,7 @@ function member(text: string, mode = 0o644): TarMember {
   return { path, kind, target, mode, uid: 0, gid: 0, mtime: time, size: 0, device: { major: 0, minor: 0 }, attributes: new Map(), acl: false };
 }
 
-/** Each name with the layer its object is of. */
+/** Lists each name with the layer it comes from. */
 function layered(...layers: readonly (readonly string[])[]): readonly string[] {
   const root = emptyRoot();
   for (const [layer, members] of layers.entries())
@@ -97,10 +97,10 @@ describe('layers', () => {
     const members = Array.from({ length: 8 }, (_, index) => member(deep(index)));
     expect(() => applyLayer(root, 0, members)).toThrow(/more than 10000 paths/);
     const heavy = { ...member('a'), attributes: new Map([['user.x', Buffer.alloc(1 << 20)]]) };
-    expect(() => Array.from({ length: 5 }, () => holdMember(root, heavy))).toThrow(/bytes of names and attributes/);
+    expect(() => Array.from({ length: 5 }, () => accountMember(root, heavy))).toThrow(/bytes of names and attributes/);
   });
 
-  it('cannot keep the processor busy with symlinks', () => {
+  it('cannot exhaust the CPU with symlinks', () => {
     const root = emptyRoot({ names: 10_000, bytes: 1 << 22, hops: 5000 });
     const to = 'd/../'.repeat(600);
     applyLayer(root, 0, [member('d/'), member(`s -> ${to}`)]);
@@ -117,7 +117,7 @@ describe('layers', () => {
         const root = emptyRoot();
         let model: Model = new Set();
         for (const [layer, [kind, path]] of changes.entries()) {
-          if (path.some((_, depth) => depth > 0 && model.has(path.slice(0, depth).join('/')))) continue; // it lies in a file
+          if (path.some((_, depth) => depth > 0 && model.has(path.slice(0, depth).join('/')))) continue; // an ancestor is a file
           model = modelled[kind](model, path.join('/'));
           applyLayer(root, layer, [member(asMember[kind](path.join('/')))]);
         }

@@ -5,9 +5,9 @@ import { createServer as createTlsServer } from 'node:https';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
-import { wayTo } from '../../../src/image/oci/connection.ts';
+import { prepareRequest } from '../../../src/image/oci/connection.ts';
 import { proxyFor } from '../../../src/image/oci/proxy.ts';
-import { bodyOf, exchange } from '../../../src/image/oci/registry-http.ts';
+import { readResponseBody, sendRegistryRequest } from '../../../src/image/oci/registry-http.ts';
 import { serverCertificate, serverKey } from '../../boot/http/certificates.ts';
 
 describe('the proxy for an address', () => {
@@ -56,7 +56,7 @@ describe('a request through a proxy', () => {
     return (server.address() as AddressInfo).port;
   }
 
-  /** Starts a proxy that leads every name to `port` of this machine, and notes what it is asked. */
+  /** Starts a proxy that forwards every host to the local `port` and records requests. */
   async function proxyTo(port: number, asked: string[], status?: number): Promise<string> {
     const proxy = createServer(({ url = '', headers, method }, response) => {
       asked.push(`${method} ${url} ${headers['proxy-authorization']} ${headers.host}`);
@@ -74,14 +74,14 @@ describe('a request through a proxy', () => {
     });
     return `ann:se%3Acret@127.0.0.1:${await listening(proxy)}`;
   }
-  const ask = (url: string, env: NodeJS.ProcessEnv) => exchange({ url: new URL(url), method: 'GET', headers: {}, env, signal: AbortSignal.timeout(10_000) });
+  const ask = (url: string, env: NodeJS.ProcessEnv) => sendRegistryRequest({ url: new URL(url), method: 'GET', headers: {}, env, signal: AbortSignal.timeout(10_000) });
   const login = `Basic ${Buffer.from('ann:se:cret').toString('base64')}`;
 
   it('without TLS names the whole address', async () => {
     const asked: string[] = [];
     const registry = await listening(createServer(({ url }, response) => response.end(`at ${url}`)));
     const answer = await ask('http://registry.invalid:5000/v2/', { HTTP_PROXY: await proxyTo(registry, asked) });
-    expect((await bodyOf(answer, 100, 'it')).toString()).toBe('at /v2/');
+    expect((await readResponseBody(answer, 100, 'it')).toString()).toBe('at /v2/');
     expect(asked).toEqual([`GET http://registry.invalid:5000/v2/ ${login} registry.invalid:5000`]);
   });
 
@@ -101,7 +101,7 @@ describe('a request through a proxy', () => {
 
   it.each(['registry.invalid', 'registry.invalid:5000'])('with TLS names the host %s as without a proxy', async (host) => {
     const proxy = new URL(`http://${await proxyTo(await listening(createServer()), [])}`);
-    const begin = await wayTo(new URL(`https://${host}/`), proxy, { method: 'GET', headers: {}, timeout: 10_000, signal: AbortSignal.timeout(10_000) });
+    const begin = await prepareRequest(new URL(`https://${host}/`), proxy, { method: 'GET', headers: {}, timeout: 10_000, signal: AbortSignal.timeout(10_000) });
     const request = begin().on('error', () => {});
     expect(request.getHeader('host')).toBe(host);
     request.destroy();
@@ -117,7 +117,7 @@ describe('a request through a proxy', () => {
     await expect(ask(`${scheme}://registry.invalid/`, { HTTP_PROXY: proxy, HTTPS_PROXY: proxy })).rejects.toMatchObject({ code, message });
   });
 
-  it.each(['http', 'https'])('by %s names a proxy that is not there', async (scheme) => {
+  it.each(['http', 'https'])('by %s reports an unreachable proxy', async (scheme) => {
     const port = await listening(createServer());
     await new Promise((done) => servers.splice(0)[0]?.close(done));
     const proxy = `127.0.0.1:${port}`;

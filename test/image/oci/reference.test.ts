@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FarmError } from '../../../src/base/errors.ts';
 import { readChallenge, readToken, tokenUrl } from '../../../src/image/oci/challenge.ts';
-import { credentialFor, readHelped } from '../../../src/image/oci/credentials.ts';
+import { credentialFor, parseHelperOutput } from '../../../src/image/oci/credentials.ts';
 import { formatReference, parseReference, registryHost } from '../../../src/image/oci/reference.ts';
 import { parsePlatform } from '../../../src/image/oci/select.ts';
 
@@ -56,7 +56,7 @@ describe('a reference', () => {
           const url = new URL(`/v2/${repository}/manifests/${tag}`, `https://${registryHost(domain)}`);
           expect(url.pathname).toBe(`/v2/${repository}/manifests/${tag}`);
         } catch (error) {
-          // A port that is none is found out later, by the one who connects.
+          // An invalid port is detected later, on connect.
           expect(error instanceof FarmError || /:\d{5}/.test(text)).toBe(true);
         }
       }),
@@ -155,8 +155,8 @@ describe('a login', () => {
   });
 
   it('of a helper is a password, or a token', () => {
-    expect(readHelped('{"Username":"u","Secret":"s"}', 'x')).toEqual({ kind: 'password', user: 'u', password: 's' });
-    expect(readHelped('{"Username":"<token>","Secret":"s"}', 'x')).toEqual({ kind: 'refresh', token: 's' });
-    expect(() => readHelped('{}', 'x')).toThrow('no user and password');
+    expect(parseHelperOutput('{"Username":"u","Secret":"s"}', 'x')).toEqual({ kind: 'password', user: 'u', password: 's' });
+    expect(parseHelperOutput('{"Username":"<token>","Secret":"s"}', 'x')).toEqual({ kind: 'refresh', token: 's' });
+    expect(() => parseHelperOutput('{}', 'x')).toThrow('no user and password');
   });
 });

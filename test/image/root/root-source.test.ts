@@ -8,7 +8,7 @@ import type { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { readTar } from '../../../src/image/formats/tar-reader.ts';
 import { decompressed } from '../../../src/image/root/decompress.ts';
-import { partsApart, readRoot } from '../../../src/image/root/root-source.ts';
+import { separateMounts, readRoot } from '../../../src/image/root/root-source.ts';
 
 let top: string;
 beforeEach(() => {
@@ -38,13 +38,13 @@ describe('a packed tar', () => {
     return `${path}.packed`;
   }
 
-  it.each(packers)('by %s is let go when its reader has seen enough', async (packer) => {
+  it.each(packers)('by %s is closed when its reader stops early', async (packer) => {
     const file = createReadStream(packed(packer));
     for await (const { path } of readTar(decompressed(file))) if (path === 'etc/') break;
     await vi.waitFor(() => expect(file.destroyed).toBe(true), { timeout: 10_000 });
   });
 
-  it.each(packers)('by %s that is cut off or damaged is refused by its name', async (packer) => {
+  it.each(packers)('by %s that is truncated or corrupt is rejected by name', async (packer) => {
     const path = packed(packer);
     const whole = readFileSync(path);
     const damaged = Buffer.from(whole).fill('damage', 300_000, 300_200);
@@ -55,7 +55,7 @@ describe('a packed tar', () => {
     }
   });
 
-  it('is refused if it is none', async () => {
+  it('is rejected if it is not a tar', async () => {
     writeFileSync(join(top, 'noise'), randomBytes(1 << 20));
     const reading = readRoot({ kind: 'tar', path: join(top, 'noise') }, [], AbortSignal.timeout(30_000), names);
     await expect(reading).rejects.toMatchObject({ code: 'image.source', message: expect.stringMatching(/noise is no tar: /) });
@@ -79,10 +79,10 @@ describe('the tar of a directory', () => {
       '/r/var/log': 5,
       '/r/home': 6,
     };
-    expect(partsApart('/r', (path) => devices[path])).toEqual(['boot', 'usr/local', 'var', 'var/log']);
+    expect(separateMounts('/r', (path) => devices[path])).toEqual(['boot', 'usr/local', 'var', 'var/log']);
   });
 
-  it('has a log that grows meanwhile as it was', async () => {
+  it('contains a growing log at its original length', async () => {
     const size = 2_000_000; // more than fits into the pipe
     writeFileSync(join(top, 'log'), Buffer.alloc(size, 'a'));
     const bytes = await read([], async (tar) => {

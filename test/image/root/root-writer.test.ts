@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { RootWriter } from '../../../src/image/root/root-writer.ts';
-import { isRoot } from '../../tree/disk/world.ts';
+import { isRoot } from '../../tree/disk/fixture.ts';
 
 const shadow = 42;
 

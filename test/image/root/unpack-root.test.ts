@@ -94,7 +94,7 @@ describe('the tar of a root file system', () => {
     await expect(unpackInto(new RootWriter(join(directory, 'root')), inputs)).rejects.toThrow(message);
   });
 
-  test('may have a directory again, or behind what is in it: the last one counts', async () => {
+  test('may repeat a directory or list it after its contents; the last entry wins', async () => {
     const { entries } = await unpackInto(new RootWriter(join(directory, 'root')), [
       top,
       { name: './a', type: 'directory', mode: 0o700 },
@@ -121,7 +121,7 @@ describe('the tar of a root file system', () => {
     await expect(cut).rejects.toThrow('ends in the middle of a member');
   });
 
-  test('gives way to files of the recipe, for which missing directories are made', async () => {
+  test('is overridden by recipe files, whose missing directories are created', async () => {
     const writer = new RootWriter(join(directory, 'root'));
     await unpackInto(writer, [top, { name: './motd', type: 'file', content: 'old' }]);
     const metadata = { mode: 0o600, uid: 0, gid: 0, mtime: { seconds: 7, nanoseconds: 0 } };

@@ -1,10 +1,10 @@
-// Checkpoints on three machines: one is switched off with a job of another on it, and then the home of a job. The jobs go on, and their users get every byte once.
+// Tests checkpoints on three machines by powering off a job's host, then a job's home. Jobs resume and deliver each byte once.
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import type { JobsSeen } from '../../../src/farm/jobs/jobs.ts';
+import type { JobOverview } from '../../../src/farm/jobs/jobs.ts';
 import { command, farm } from '../../support/farm-under-test.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
@@ -17,10 +17,10 @@ const whereFile = 'until [ "$(cat /hpc/jobs/$P/where)" = 2 ]; do sleep 1; done';
 export function checkpointsWork(nodes: () => ThreeNodes): void {
   const n1 = (line: string, seconds?: number) => nodes().on('n1', line, seconds);
   /** Its status is 2 while a machine that was switched off is not yet known to be silent. */
-  const jobs = (): JobsSeen =>
+  const jobs = (): JobOverview =>
     JSON.parse(spawnSync(process.execPath, [command, '-C', nodes().directory, 'job', 'list', '--json'], { encoding: 'utf8', timeout: 60_000 }).stdout);
 
-  /** Asks again until the answer is one. */
+  /** Polls until `ask` returns a value. */
   async function eventually<Value>(ask: () => Value | undefined, seconds: number, what: string): Promise<Value> {
     for (const end = Date.now() + seconds * 1000; Date.now() < end; await delay(1000)) {
       const value = ask();
@@ -30,7 +30,7 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
   }
 
   describe('a job with checkpoints', () => {
-    it('goes on from the last one when its node is switched off, has its lock again, and what it writes comes once', async () => {
+    it('resumes from the last one when its node is powered off, with its lock and no duplicate output', async () => {
       expect(
         await n1(
           `mosrun -A 30 -2 flock /run/counting ${counting(400)} > /run/count & P=$!; until [ -e /hpc/jobs/$P/where ]; do sleep 1; done; ${whereFile}; echo there`,
@@ -40,7 +40,7 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
       const job = await eventually(() => jobs().jobs.find(({ state, node }) => state === 'running' && node === 2), 60, 'the job runs on n2');
       expect(farm(nodes().directory, 'job', 'checkpoint', job.id)).toMatch(/^job 1-\d+-\d+: checkpoint 1, \d/);
       expect(farm(nodes().directory, 'job', 'show', job.id)).toMatch(/checkpoint +number 1, \d+ s ago, .* made on n2/);
-      // More than its home had then: all of this comes once more, and is left out.
+      // Output since the checkpoint will be repeated and must be dropped.
       const before = Number(await n1('sleep 5; wc -l < /run/count'));
       expect(before).toBeGreaterThan(3);
       await nodes().lab.power('n2', 'off');
@@ -54,7 +54,7 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
       expect(jobs()).toMatchObject({ jobs: [], left: [] });
     }, 1200_000);
 
-    it('goes back when it is told to, although a file of it has grown since, and can be ended from the server', async () => {
+    it('rolls back on request although one of its files has grown, and can be killed from the server', async () => {
       await n1(
         `mosrun -A 30 -h sh -c "read a; echo \\$a; read b; echo \\$b; while echo more; do sleep 0.2; done > /run/grows" < /etc/services > /run/read & echo begun`,
       );
@@ -70,7 +70,7 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
     }, 600_000);
 
     it('gets another home when its own is lost, where farm.yaml says so', async () => {
-      // What a user has mounted there the new home does not have.
+      // The new home lacks this user mount.
       await n1(`mkdir -p /mnt/own; mount -t tmpfs own /mnt/own; mosrun -A 30 -3 ${counting(100_000)} > /run/count & echo begun`);
       const job = await eventually(() => jobs().jobs.find(({ state, node }) => state === 'running' && node === 3), 90, 'a job runs on n3');
       farm(nodes().directory, 'job', 'checkpoint', job.id);

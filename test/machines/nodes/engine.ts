@@ -1,10 +1,10 @@
-// Jobs that move with criu in real kernels: from one engine to another on the same node, and from n1 to n2. What the programs are: test/support/job-scenes.ts.
+// Jobs that move with criu in real kernels: from one engine to another on the same node, and from n1 to n2. What the programs are: test/support/job-fixtures.ts.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Round } from '../../../src/agent/jobs/job/types.ts';
+import type { PreCopyRound } from '../../../src/agent/jobs/job/types.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
 /** Emulated machines start a program in seconds. */
-const sceneSeconds = 400;
+const fixtureSeconds = 400;
 
 const other = '10.11.0.12:4670';
 const terminated = 143;
@@ -13,9 +13,9 @@ const undisturbed = { counts: true, status: terminated, obstacles: [] };
 export function jobsMoveByEngine(nodes: () => ThreeNodes): void {
   const on: ThreeNodes['on'] = (...asked) => nodes().on(...asked);
 
-  /** What each scene or trial says of itself, by name. */
+  /** Runs fixtures or trials and returns their results by name. */
   async function trials(where: string, ...names: readonly string[]): Promise<Readonly<Record<string, Record<string, unknown>>>> {
-    const said = await on('n1', `node /root/job-node.mjs move ${where} ${names.join(' ')} 2> /run/jobs.err; cat /run/jobs.err >&2`, sceneSeconds);
+    const said = await on('n1', `node /root/job-node.mjs move ${where} ${names.join(' ')} 2> /run/jobs.err; cat /run/jobs.err >&2`, fixtureSeconds);
     const lines = said.split('\n').flatMap((line) => (line.startsWith('{') ? [JSON.parse(line) as Record<string, unknown>] : []));
     return Object.fromEntries(lines.map((line) => [String(line['name']), line]));
   }
@@ -33,7 +33,7 @@ export function jobsMoveByEngine(nodes: () => ThreeNodes): void {
   });
 
   describe('a job', () => {
-    it('has its user, groups, limits, words and status, and ends as sh would', async () => {
+    it('has its user, groups, limits, arguments and status, and exits as sh would', async () => {
       const { ends } = await trials('here', 'ends');
       expect(ends?.['statuses']).toEqual({
         status: [7, ''],
@@ -45,14 +45,14 @@ export function jobsMoveByEngine(nodes: () => ThreeNodes): void {
       });
     });
 
-    it('stands and runs on without noticing, and what it had not read is there again', async () => {
+    it('is frozen and thawed transparently, keeping unread input', async () => {
       const { thaw } = await trials('here', 'thaw');
       expect(thaw).toMatchObject({ text: 'one\ntwo\nthree\nfour\nover\n', status: 3 });
     });
 
-    it('says what it cannot take along, and no attempt harms it', async () => {
-      const { obstacles, refused } = await trials('here', 'obstacles', 'refused');
-      expect(obstacles?.['seen']).toEqual({
+    it('reports its migration blockers, and survives failed attempts', async () => {
+      const { obstacles: blockers, refused } = await trials('here', 'obstacles', 'refused');
+      expect(blockers?.['seen']).toEqual({
         socket: ['socket: perl # has a tcp socket to the outside: listens at 127.0.0.1:4711'],
         realtime: ['realtime: sh # runs in real time (SCHED_FIFO)'],
         traced: ['traced: perl # is being debugged by #'],
@@ -67,7 +67,7 @@ export function jobsMoveByEngine(nodes: () => ThreeNodes): void {
       });
     });
 
-    it('is made again from a checkpoint, as often as one likes', async () => {
+    it('can be restored from a checkpoint repeatedly', async () => {
       const { checkpoint } = await trials('here', 'checkpoint');
       expect(checkpoint).toMatchObject({ statuses: [0, 0, 0], text: '1 one\n2 two\n2 three\n2 four\n' });
     });
@@ -78,8 +78,8 @@ export function jobsMoveByEngine(nodes: () => ThreeNodes): void {
     });
   });
 
-  describe('a job that moves to another node', () => {
-    it('counts on, whatever it is made of', async () => {
+  describe('a migrated job', () => {
+    it('keeps counting, for every kind of job', async () => {
       const seen = await trials(other, 'user', 'tree', 'threads', 'shared', 'files');
       expect(seen['user']).toMatchObject({ ...undisturbed, errors: "33:33:33 50:0027:100:/tmp:n1:it's" });
       for (const name of ['tree', 'threads', 'shared', 'files']) expect(seen[name], name).toMatchObject(undisturbed);
@@ -92,14 +92,14 @@ export function jobsMoveByEngine(nodes: () => ThreeNodes): void {
       expect(input).toMatchObject({ status: 0, text: '201000', unread: 200_000 });
     });
 
-    it('stands for less memory if most of it went ahead', async () => {
+    it('transfers less memory while frozen after pre-copy', async () => {
       const seen = await trials(other, 'memory', 'memory++');
       expect(seen['memory']).toMatchObject(undisturbed);
       expect(seen['memory++']).toMatchObject(undisturbed);
-      const [first, second] = (seen['memory++']?.['copied'] ?? []) as readonly Round[];
+      const [first, second] = (seen['memory++']?.['copied'] ?? []) as readonly PreCopyRound[];
       expect(first?.sent).toBeGreaterThan(64 * 2 ** 20);
       expect(second?.sent).toBeLessThan((first?.sent ?? 0) / 10);
-      // What the kernel says that it has written, before criu does.
+      // Dirty memory according to the kernel, before CRIU reports it.
       expect(first?.written).toBeGreaterThan(0);
       expect(first?.written).toBeLessThanOrEqual((second?.sent ?? 0) * 2);
     });

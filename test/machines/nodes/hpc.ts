@@ -1,6 +1,6 @@
 // /hpc in a real kernel: a node mounts what its own process serves, and shells read and write it.
 import { beforeAll, describe, expect, it } from 'vitest';
-import { farm, until } from '../../support/farm-under-test.ts';
+import { farm, waitForNodes } from '../../support/farm-under-test.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
 /** At another place and port than the node's own agent has. An emulated machine that shares its host takes seconds to start a program. */
@@ -27,11 +27,11 @@ export function hpcWorks(nodes: () => ThreeNodes): void {
       expect(await n1('mosmon | tail -n 1')).toMatch(/Node # 1\b/);
     });
 
-    it('does what farm ctl orders, and shows it to farm status', async () => {
+    it('executes farm ctl commands, as farm status shows', async () => {
       expect(farm(nodes().directory, 'ctl', 'n1', 'whois')).toBe('This is openMosix #1, n1 at 10.11.0.11\n');
       farm(nodes().directory, 'ctl', 'all', 'stay');
       expect(await n1('cat /hpc/admin/stay')).toBe('1');
-      await until(nodes().directory, ['n1'], ({ cluster }) => cluster?.facts.flags.stay === true, 60);
+      await waitForNodes(nodes().directory, ['n1'], ({ cluster }) => cluster?.facts.flags.stay === true, 60);
       expect(farm(nodes().directory, 'status')).toMatch(/^n1 .* up +\d+\.\d\d +\d+\/7\d\d +stay /m);
       expect(farm(nodes().directory, 'top')).toMatch(/ 3 of 3 nodes up, 3 processors/);
       farm(nodes().directory, 'ctl', 'all', 'nostay');
@@ -62,14 +62,14 @@ export function hpcWorks(nodes: () => ThreeNodes): void {
       expect(await n1('printf "1 10.11.0.11 1\\n2 10.11.0.12 1\\n" > /test-hpc/admin/config; sleep 1.1; cat /test-hpc/config')).toBe('1 10.11.0.11 2');
     });
 
-    it('tells the writer EINVAL and EACCES, and the log why', async () => {
+    it('returns EINVAL and EACCES to the writer, and logs why', async () => {
       expect(await n1('bash -c "echo 2 > /test-hpc/admin/stay" 2>&1; echo $?')).toMatch(/Invalid argument\n[1-9]/);
       expect(await n1('bash -c "echo 1 > /test-hpc/admin/expel" 2>&1; cat /test-hpc/admin/stay')).toMatch(/Invalid argument\n0/);
       expect(await n1('bash -c "echo 1 > /test-hpc/nodes/2/load" 2>&1; echo $?')).toMatch(/Permission denied\n[1-9]/);
       expect(await n1('tail -n 1 /run/hpc-node.out')).toMatch(/hpc\.refused .*migration\.absent/);
     });
 
-    it('does not hang anybody when its server is killed, and comes back with the next', async () => {
+    it('hangs no process when its server is killed, and recovers on restart', async () => {
       await n1('kill -9 $(cat /run/hpc-node.pid)');
       const took = await n1('s=$(date +%s); ls -l / > /dev/null 2>&1; ls /test-hpc > /dev/null 2>&1; echo $(( $(date +%s) - s ))');
       expect(Number(took)).toBeLessThan(30);

@@ -1,8 +1,8 @@
-// /mfs between two real nodes: their kernels mount what their agents' part for files serves, over the link; and a root of one is one for programs on the other.
+// Tests /mfs between two real nodes over the link, including one node's root used as the root of programs on the other.
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
-/** At other places and ports than the node's own agent has. Its orders come through a FIFO. */
+/** Uses other paths and ports than the node's own agent. Commands arrive through a FIFO. */
 function starting(self: number, other: number): string {
   const settings = JSON.stringify({
     ...{ self, host: `10.11.0.1${self}`, peers: { [other]: `10.11.0.1${other}` }, top: '/', scratch: '/run/test-mfs', mountPoint: '/test-mfs' },
@@ -29,14 +29,14 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
   beforeAll(() => Promise.all([n1('. /root/mfs-1.sh'), n2('. /root/mfs-2.sh')]));
 
   describe('/mfs between two nodes', () => {
-    it('has both, as one file system that takes no room, and nothing below what is no place for files', async () => {
+    it('shows both as one zero-size file system, with pseudo file systems empty', async () => {
       expect(await n1('ls -1 /test-mfs; readlink /test-mfs/here /test-mfs/home')).toBe('1\n2\nhere\nhome\nlastexec\nmagic\nselected\n1\n/');
       expect(await n1('stat -f -c %b /test-mfs; [ $(stat -f -c %b /test-mfs/2) -gt 0 ] && echo room')).toBe('0\nroom');
       expect(await n1('ls -A /test-mfs/2/proc /test-mfs/2/sys /test-mfs/2/test-mfs | grep -cv :; cat /test-mfs/2/etc/hostname')).toBe('2\nn2');
       expect(await n1('ls -la /test-mfs/2/ /test-mfs/2/dev > /dev/null && echo listed; grep -c " /test-mfs" /proc/self/mountinfo')).toBe('listed\n1');
     });
 
-    it('shows each what the other writes, with its next call', async () => {
+    it('shows each node’s writes to the other on the next call', async () => {
       await n2('mkdir -m 777 /tmp/d; echo first > /tmp/d/f');
       expect(await n1('cat /test-mfs/2/tmp/d/f; echo second, from n1 > /test-mfs/2/tmp/d/f; cat /test-mfs/2/tmp/d/f')).toBe('first\nsecond, from n1');
       expect(await n2('cat /tmp/d/f; echo third, longer than that > /tmp/d/f; mv /tmp/d/f /tmp/d/g')).toBe('second, from n1');
@@ -53,7 +53,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
       expect(await n1('sha256sum < /tmp/back')).toBe(sum);
     });
 
-    it('has writers of both nodes in one file, each where it writes', async () => {
+    it('lets both nodes write to different parts of one file', async () => {
       const writer = (which: number, path: string) =>
         `i=0; while [ $i -lt 20 ]; do printf "%07d\\n" $((i + 100 * ${which})) | dd of=${path} bs=8 seek=$((i * 2 + ${which})) conv=notrunc 2> /dev/null; i=$((i + 1)); done`;
       await n2(': > /tmp/both');
@@ -65,7 +65,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
       expect(await n1('cat /test-mfs/2/tmp/both')).toBe(expected);
     });
 
-    it('leads each process to the node that it or an ancestor of it has selected, and says why nobody knows lastexec', async () => {
+    it('resolves the node selected by a process or its ancestor, and explains why lastexec is unsupported', async () => {
       const selecting = (node: number, line: string) => `bash -c 'exec 511< /test-mfs/${node}; exec sh -c "${line}"'`;
       expect(await n1(`${selecting(2, 'cat /test-mfs/selected/etc/hostname')}; ${selecting(1, 'cat /test-mfs/selected/etc/hostname')}`)).toBe('n2\nn1');
       expect(await n1(`${selecting(2, 'echo kept > /test-mfs/selected/tmp/s')}; cat /test-mfs/2/tmp/s; rm /test-mfs/2/tmp/s`)).toBe('kept');
@@ -76,7 +76,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
       expect(await n1('echo made > /test-mfs/magic/tmp/m; cat /tmp/m; rm /test-mfs/magic/tmp/m; ls /tmp/m 2>&1 | grep -c "No such"')).toBe('made\n1');
     });
 
-    it('refuses when its node does not want, at once', async () => {
+    it('fails at once if the node refuses access', async () => {
       await n2(order('nomfs 1'));
       expect(await n1('ls /test-mfs/2 2>&1; cat /test-mfs/1/etc/hostname')).toMatch(/Permission denied\nn1$/);
       await n2(order('nomfs 0'));
@@ -97,7 +97,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
       expect(await n2('cat /tmp/x')).toBe('home');
     });
 
-    it('goes when no job needs it', async () => {
+    it('is unmounted when no job needs it', async () => {
       await n1('umount /run/test-mfs/roots/2/dev');
       await n1(order('sweep'));
       expect(await n1('grep -c test-mfs/roots /proc/self/mountinfo; ls -A /run/test-mfs/roots')).toBe('0');
@@ -105,7 +105,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
   });
 
   describe('a node whose agent is killed', () => {
-    it('is EIO in bounded time, and its files are good again with the next agent', async () => {
+    it('gives EIO in bounded time, and recovers with the next agent', async () => {
       await n2('echo kept > /tmp/kept');
       await n1('exec 8< /test-mfs/2/tmp/kept');
       await n2('kill -9 $(cat /run/test-mfs/pid)');

@@ -1,4 +1,4 @@
-// The promise of openMosix: three machines, jobs of one that spread by themselves and are moved by hand, while their user sees one machine.
+// Tests transparent automatic and manual migration on three machines, as in openMosix.
 import { describe, expect, it } from 'vitest';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
@@ -6,7 +6,7 @@ export function migrationWorks(nodes: () => ThreeNodes): void {
   const n1 = (line: string, seconds?: number) => nodes().on('n1', line, seconds);
 
   describe('mosrun', () => {
-    it('is, to whoever starts it, the program itself', async () => {
+    it('behaves like the program itself to its caller', async () => {
       expect(await n1('echo word | mosrun sh -c "read x; echo got \\$x; echo bad >&2; exit 7" 2>/run/errors; echo status $?; cat /run/errors')).toBe(
         'got word\nstatus 7\nbad',
       );
@@ -35,7 +35,7 @@ export function migrationWorks(nodes: () => ThreeNodes): void {
       ).toBe('each once');
     }
 
-    it('moves a job to and fro; nothing that it writes is lost or doubled', async () => {
+    it('migrates a job back and forth without losing or duplicating output', async () => {
       await movedAsItCounts('sleep 0.1');
     });
 
@@ -43,8 +43,8 @@ export function migrationWorks(nodes: () => ThreeNodes): void {
       await movedAsItCounts('/bin/true');
     });
 
-    it('takes along what a job has not read yet, and the agent there may be started anew', async () => {
-      // More than a shell reads at once: the rest lies in a pipe whose writer is gone.
+    it('carries unread input along, even across a restart of the target agent', async () => {
+      // More than a shell reads at once, so the rest stays in a pipe without a writer.
       const line = 'echo %d # %0100d\\n';
       const wait = 'until [ -e /run/enough ]; do sleep 0.2; done';
       await n1(`awk 'BEGIN { for (i = 1; i <= 400; i++) { printf "${line}", i, 0; if (i == 20) print "${wait}" } }' > /run/script`);

@@ -25,135 +25,135 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, test, vi } from 'vitest';
-import { Journal } from '../../../src/base/journal.ts';
-import { atOnce } from '../../../src/base/steps.ts';
-import { cookieOf, Listings, withCookies } from '../../../src/tree/disk/listing.ts';
+import { Journal } from '../../../src/base/journal/journal.ts';
+import { runToCompletion } from '../../../src/base/steps.ts';
+import { cookieOf, ListingCache, withCookies } from '../../../src/tree/disk/listing.ts';
 import { ObjectNumbers } from '../../../src/tree/disk/object-numbers.ts';
 import { openDiskTree } from '../../../src/tree/disk/open-disk-tree.ts';
 import { TagIndexes } from '../../../src/tree/disk/tag-indexes.ts';
-import { YoungObjects } from '../../../src/tree/disk/young.ts';
+import { RecentInodes } from '../../../src/tree/disk/recent-inodes.ts';
 import type { NewObject, Timestamp } from '../../../src/tree/tree.ts';
-import { at, isRoot, openWorld, refusal, text, type World } from './world.ts';
+import { at, isRoot, openDiskFixture, treeErrorCode, text, type Environment } from './fixture.ts';
 
-let world: World;
+let environment: Environment;
 beforeEach(() => {
-  world = openWorld();
+  environment = openDiskFixture();
 });
-afterEach(() => world.end());
+afterEach(() => environment.end());
 
 const file: NewObject = { kind: 'file' };
 const folder: NewObject = { kind: 'directory' };
 
 function make(path: string, content = path): void {
-  mkdirSync(join(world.directory, path, '..'), { recursive: true });
-  writeFileSync(join(world.directory, path), content);
+  mkdirSync(join(environment.directory, path, '..'), { recursive: true });
+  writeFileSync(join(environment.directory, path), content);
 }
 
-describe('a number means one object', () => {
+describe('an object number identifies one object', () => {
   test.each([
     ['in order', true],
     ['by a crash', false],
   ] as const)('after the server ended %s', async (_, inOrder) => {
-    const { generation } = world.tree;
-    const directory = world.tree.create(world.tree.root, 'd', folder, {});
-    const id = world.tree.create(directory, 'f', file, {});
-    world.tree.write(id, 0, Buffer.from('hello'));
-    await world.restart(inOrder);
-    expect(world.tree.generation).toBe(generation);
-    expect(text(world.tree, id)).toBe('hello');
-    expect(world.tree.parent(directory)).toBe(world.tree.root);
-    const next = world.tree.create(directory, 'g', file, {});
+    const { generation } = environment.tree;
+    const directory = environment.tree.create(environment.tree.root, 'd', folder, {});
+    const id = environment.tree.create(directory, 'f', file, {});
+    environment.tree.write(id, 0, Buffer.from('hello'));
+    await environment.restart(inOrder);
+    expect(environment.tree.generation).toBe(generation);
+    expect(text(environment.tree, id)).toBe('hello');
+    expect(environment.tree.parent(directory)).toBe(environment.tree.root);
+    const next = environment.tree.create(directory, 'g', file, {});
     expect(next).toBeGreaterThan(id);
   });
 
   it('a number means the same object after it was renamed while the server was down', async () => {
     make('a/b/f');
-    const id = at(world.tree, 'a/b/f');
-    const directory = at(world.tree, 'a/b');
-    await world.tree.close();
-    mkdirSync(join(world.directory, 'x/y'), { recursive: true });
-    renameSync(join(world.directory, 'a/b'), join(world.directory, 'x/y/c'));
-    renameSync(join(world.directory, 'x/y/c/f'), join(world.directory, 'g'));
-    world.tree = openDiskTree({
-      directory: world.directory,
-      state: join(world.directory, '../state'),
+    const id = at(environment.tree, 'a/b/f');
+    const directory = at(environment.tree, 'a/b');
+    await environment.tree.close();
+    mkdirSync(join(environment.directory, 'x/y'), { recursive: true });
+    renameSync(join(environment.directory, 'a/b'), join(environment.directory, 'x/y/c'));
+    renameSync(join(environment.directory, 'x/y/c/f'), join(environment.directory, 'g'));
+    environment.tree = openDiskTree({
+      directory: environment.directory,
+      state: join(environment.directory, '../state'),
       clock: { now: () => Date.now() },
       unprivileged: !isRoot,
     });
-    expect(text(world.tree, id)).toBe('a/b/f');
-    expect(world.tree.parent(directory)).toBe(at(world.tree, 'x/y'));
-    expect(at(world.tree, 'g')).toBe(id);
+    expect(text(environment.tree, id)).toBe('a/b/f');
+    expect(environment.tree.parent(directory)).toBe(at(environment.tree, 'x/y'));
+    expect(at(environment.tree, 'g')).toBe(id);
   });
 
   it('a number never means a later object with the same inode number', () => {
     for (let round = 0; round < 50; round += 1) {
       make('f', 'one');
-      const id = at(world.tree, 'f');
-      unlinkSync(join(world.directory, 'f'));
+      const id = at(environment.tree, 'f');
+      unlinkSync(join(environment.directory, 'f'));
       make('f', 'two');
-      expect(refusal(() => world.tree.read(id, 0, Buffer.alloc(3)))).toBe('STALE');
-      expect(refusal(() => world.tree.attributes(id))).toBe('STALE');
-      expect(at(world.tree, 'f')).not.toBe(id);
-      unlinkSync(join(world.directory, 'f'));
+      expect(treeErrorCode(() => environment.tree.read(id, 0, Buffer.alloc(3)))).toBe('STALE');
+      expect(treeErrorCode(() => environment.tree.attributes(id))).toBe('STALE');
+      expect(at(environment.tree, 'f')).not.toBe(id);
+      unlinkSync(join(environment.directory, 'f'));
     }
   });
 
   it('a new object is held open as long as another could get the same inode number and time', async () => {
     make('f', 'one');
-    const { birthtimeMs, ino } = statSync(join(world.directory, 'f'));
-    const state = join(world.outside, 'state');
-    const tree = openDiskTree({ directory: world.directory, state, clock: { now: () => birthtimeMs + 5 }, unprivileged: !isRoot });
+    const { birthtimeMs, ino } = statSync(join(environment.directory, 'f'));
+    const state = join(environment.outside, 'state');
+    const tree = openDiskTree({ directory: environment.directory, state, clock: { now: () => birthtimeMs + 5 }, unprivileged: !isRoot });
     at(tree, 'f');
-    unlinkSync(join(world.directory, 'f'));
+    unlinkSync(join(environment.directory, 'f'));
     for (let index = 0; index < 20; index += 1) {
       make(`g${index}`, 'two');
-      expect(statSync(join(world.directory, `g${index}`)).ino).not.toBe(ino);
+      expect(statSync(join(environment.directory, `g${index}`)).ino).not.toBe(ino);
     }
     await tree.close();
   });
 
   it('the number of a replaced object does not mean the object that replaced it', () => {
     make('f', 'one');
-    const id = at(world.tree, 'f');
-    expect(text(world.tree, id)).toBe('one');
+    const id = at(environment.tree, 'f');
+    expect(text(environment.tree, id)).toBe('one');
     make('g', 'two');
-    renameSync(join(world.directory, 'g'), join(world.directory, 'f'));
-    expect(refusal(() => world.tree.read(id, 0, Buffer.alloc(3)))).toBe('STALE');
-    expect(text(world.tree, at(world.tree, 'f'))).toBe('two');
+    renameSync(join(environment.directory, 'g'), join(environment.directory, 'f'));
+    expect(treeErrorCode(() => environment.tree.read(id, 0, Buffer.alloc(3)))).toBe('STALE');
+    expect(text(environment.tree, at(environment.tree, 'f'))).toBe('two');
   });
 
   it('a number means an object with several names as long as one is left', () => {
     make('d/a');
     make('e/x');
-    const id = at(world.tree, 'd/a');
-    world.tree.link(id, at(world.tree, 'e'), 'b');
-    world.tree.remove(at(world.tree, 'd'), 'a');
-    expect(text(world.tree, id)).toBe('d/a');
-    linkSync(join(world.directory, 'e/b'), join(world.directory, 'e/c'));
-    unlinkSync(join(world.directory, 'e/b'));
-    expect(text(world.tree, id)).toBe('d/a');
-    expect(world.tree.attributes(id).links).toBe(1);
-    world.tree.remove(at(world.tree, 'e'), 'c');
-    expect(refusal(() => world.tree.attributes(id))).toBe('STALE');
+    const id = at(environment.tree, 'd/a');
+    environment.tree.link(id, at(environment.tree, 'e'), 'b');
+    environment.tree.remove(at(environment.tree, 'd'), 'a');
+    expect(text(environment.tree, id)).toBe('d/a');
+    linkSync(join(environment.directory, 'e/b'), join(environment.directory, 'e/c'));
+    unlinkSync(join(environment.directory, 'e/b'));
+    expect(text(environment.tree, id)).toBe('d/a');
+    expect(environment.tree.attributes(id).links).toBe(1);
+    environment.tree.remove(at(environment.tree, 'e'), 'c');
+    expect(treeErrorCode(() => environment.tree.attributes(id))).toBe('STALE');
   });
 
-  it('numbers begin anew when the root was replaced', async () => {
+  it('numbering restarts when the root is replaced', async () => {
     make('f');
-    const { generation } = world.tree;
-    await world.tree.close();
-    renameSync(world.directory, join(world.outside, 'old'));
-    mkdirSync(world.directory);
-    await world.restart(false);
-    expect(world.tree.generation).not.toBe(generation);
-    expect([...world.tree.entries(world.tree.root, 0)]).toEqual([]);
-    expect(world.events).toEqual(['tree.replaced']);
+    const { generation } = environment.tree;
+    await environment.tree.close();
+    renameSync(environment.directory, join(environment.outside, 'old'));
+    mkdirSync(environment.directory);
+    await environment.restart(false);
+    expect(environment.tree.generation).not.toBe(generation);
+    expect([...environment.tree.entries(environment.tree.root, 0)]).toEqual([]);
+    expect(environment.events).toEqual(['tree.replaced']);
   });
 });
 
 describe('nothing outside is reached', () => {
   it.each(['', '.', '..', 'a/b', '/', 'a\0b', '../outside'])('by the name %j', (name) => {
-    const { tree } = world;
-    writeFileSync(join(world.outside, 'b'), 'secret');
+    const { tree } = environment;
+    writeFileSync(join(environment.outside, 'b'), 'secret');
     for (const act of [
       () => tree.lookup(tree.root, name),
       () => tree.create(tree.root, name, file, {}),
@@ -162,59 +162,59 @@ describe('nothing outside is reached', () => {
       () => tree.rename(tree.root, name, tree.root, 'x'),
       () => tree.rename(tree.root, 'x', tree.root, name),
     ]) {
-      expect(refusal(act)).toBe('BADNAME');
+      expect(treeErrorCode(act)).toBe('BADNAME');
     }
   });
 
   it('a directory that became a symlink is not followed', () => {
     make('d/f');
-    writeFileSync(join(world.outside, 'f'), 'secret');
-    const { tree } = world;
+    writeFileSync(join(environment.outside, 'f'), 'secret');
+    const { tree } = environment;
     const directory = at(tree, 'd');
     const id = at(tree, 'd/f');
-    rmSync(join(world.directory, 'd'), { recursive: true });
-    symlinkSync(world.outside, join(world.directory, 'd'));
+    rmSync(join(environment.directory, 'd'), { recursive: true });
+    symlinkSync(environment.outside, join(environment.directory, 'd'));
     for (const act of [
       () => tree.read(id, 0, Buffer.alloc(9)),
       () => tree.lookup(directory, 'f'),
       () => tree.create(directory, 'new', file, {}),
       () => [...tree.entries(directory, 0)],
     ]) {
-      expect(refusal(act)).toBe('STALE');
+      expect(treeErrorCode(act)).toBe('STALE');
     }
     const link = at(tree, 'd');
-    expect(tree.readlink(link)).toBe(world.outside);
+    expect(tree.readlink(link)).toBe(environment.outside);
     for (const act of [
       () => tree.lookup(link, 'f'),
       () => tree.create(link, 'new', file, {}),
       () => tree.remove(link, 'f'),
       () => [...tree.entries(link, 0)],
     ]) {
-      expect(refusal(act)).toBe('NOTDIR');
+      expect(treeErrorCode(act)).toBe('NOTDIR');
     }
-    expect(readdirSync(world.outside)).toEqual(['f']);
+    expect(readdirSync(environment.outside)).toEqual(['f']);
   });
 
   it('changing a symlink does not change its target', () => {
-    const { tree } = world;
-    writeFileSync(join(world.outside, 'f'), 'secret', { mode: 0o600 });
-    utimesSync(join(world.outside, 'f'), 1, 1);
-    symlinkSync(join(world.outside, 'f'), join(world.directory, 'l'));
+    const { tree } = environment;
+    writeFileSync(join(environment.outside, 'f'), 'secret', { mode: 0o600 });
+    utimesSync(join(environment.outside, 'f'), 1, 1);
+    symlinkSync(join(environment.outside, 'f'), join(environment.directory, 'l'));
     const link = at(tree, 'l');
     tree.change(link, { mode: 0o777, mtime: { seconds: 5, nanoseconds: 0 } });
-    expect(refusal(() => tree.change(link, { size: 0 }))).toBe('INVAL');
-    expect(refusal(() => tree.write(link, 0, Buffer.from('x')))).toBe('INVAL');
+    expect(treeErrorCode(() => tree.change(link, { size: 0 }))).toBe('INVAL');
+    expect(treeErrorCode(() => tree.write(link, 0, Buffer.from('x')))).toBe('INVAL');
     expect(tree.attributes(link).mtime.seconds).toBe(5);
-    expect(statSync(join(world.outside, 'f'))).toMatchObject({ mode: 0o100600, mtimeMs: 1000, size: 6 });
+    expect(statSync(join(environment.outside, 'f'))).toMatchObject({ mode: 0o100600, mtimeMs: 1000, size: 6 });
   });
 
   it('a directory that was moved out of the tree cannot be used any more', () => {
     make('d/f');
-    const { tree } = world;
+    const { tree } = environment;
     const directory = at(tree, 'd');
     const id = at(tree, 'd/f');
     expect(text(tree, id)).toBe('d/f');
-    renameSync(join(world.directory, 'd'), join(world.outside, 'd'));
+    renameSync(join(environment.directory, 'd'), join(environment.outside, 'd'));
     for (const act of [
       () => tree.read(id, 0, Buffer.alloc(1)),
       () => tree.write(id, 0, Buffer.alloc(1)),
@@ -223,24 +223,24 @@ describe('nothing outside is reached', () => {
       () => tree.create(directory, 'g', file, {}),
       () => tree.lookup(directory, 'f'),
     ]) {
-      expect(refusal(act)).toBe('STALE');
+      expect(treeErrorCode(act)).toBe('STALE');
     }
-    renameSync(join(world.outside, 'd'), join(world.directory, 'e'));
+    renameSync(join(environment.outside, 'd'), join(environment.directory, 'e'));
     expect(at(tree, 'e')).toBe(directory);
     expect(text(tree, id)).toBe('d/f');
   });
 
   it('nothing outside is reached while another process swaps a directory and a symlink', async () => {
-    const { tree } = world;
+    const { tree } = environment;
     make('d/f', 'inside');
     make('d/sub/f', 'inside');
-    writeFileSync(join(world.outside, 'f'), 'secret');
-    mkdirSync(join(world.outside, 'sub'));
-    writeFileSync(join(world.outside, 'sub/f'), 'secret');
-    const before = snapshot(world.outside);
+    writeFileSync(join(environment.outside, 'f'), 'secret');
+    mkdirSync(join(environment.outside, 'sub'));
+    writeFileSync(join(environment.outside, 'sub/f'), 'secret');
+    const before = snapshot(environment.outside);
     const program = `const fs=require('fs');process.chdir(process.argv[1]);process.stdout.write('x');
       for(;;){fs.renameSync('d','e');fs.symlinkSync(process.argv[2],'d');fs.unlinkSync('d');fs.renameSync('e','d');}`;
-    const swapper = spawn(process.execPath, ['-e', program, world.directory, world.outside], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const swapper = spawn(process.execPath, ['-e', program, environment.directory, environment.outside], { stdio: ['ignore', 'pipe', 'inherit'] });
     await new Promise((resolve) => swapper.stdout.once('data', resolve));
     const seen = new Map<string, number>();
     const [least, most] = [Date.now() + 500, Date.now() + 10_000];
@@ -255,13 +255,13 @@ describe('nothing outside is reached', () => {
         () => tree.remove(at(tree, 'd'), `n${round}`),
         () => tree.rename(at(tree, 'd/sub'), `m${round}`, at(tree, 'd'), `o${round}`),
       ]) {
-        const result = refusal(act) ?? 'done';
+        const result = treeErrorCode(act) ?? 'done';
         seen.set(result, (seen.get(result) ?? 0) + 1);
       }
     }
     swapper.kill('SIGKILL');
     await new Promise((resolve) => swapper.once('exit', resolve));
-    expect(snapshot(world.outside)).toEqual(before);
+    expect(snapshot(environment.outside)).toEqual(before);
     expect([...seen.keys()].filter((result) => !['done', 'NOENT', 'NOTDIR', 'STALE'].includes(result))).toEqual([]);
     expect(seen.has('done')).toBe(true);
   });
@@ -288,30 +288,30 @@ describe('times', () => {
   ];
 
   it.each(times)('%o is kept to the nanosecond, on the disk to the microsecond', async (time) => {
-    const { tree } = world;
+    const { tree } = environment;
     for (const object of [file, folder, { kind: 'symlink', target: 'x' } as const]) {
       const id = tree.create(tree.root, object.kind, object, { mtime: time });
       tree.change(id, { atime: time });
       expect(tree.attributes(id)).toMatchObject({ atime: time, mtime: time });
-      const disk = lstatSync(join(world.directory, object.kind), { bigint: true });
+      const disk = lstatSync(join(environment.directory, object.kind), { bigint: true });
       const off = disk.mtimeNs - (BigInt(time.seconds) * 1_000_000_000n + BigInt(time.nanoseconds));
       expect(off < 0n ? -off : off).toBeLessThan(1000n);
       if (time.nanoseconds % 1000 === 0) expect(off, 'the same microsecond').toBeGreaterThanOrEqual(0n);
       if (time.nanoseconds === 0) expect(off).toBe(0n);
     }
-    await world.restart();
-    expect(world.tree.attributes(at(world.tree, 'file'))).toMatchObject({ atime: time, mtime: time });
+    await environment.restart();
+    expect(environment.tree.attributes(at(environment.tree, 'file'))).toMatchObject({ atime: time, mtime: time });
   });
 
   it('times that other programs set are shown', () => {
-    const { tree } = world;
+    const { tree } = environment;
     const id = tree.create(tree.root, 'f', file, { mtime: { seconds: 100, nanoseconds: 7 } });
-    utimesSync(join(world.directory, 'f'), 200, 200);
+    utimesSync(join(environment.directory, 'f'), 200, 200);
     expect(tree.attributes(id).mtime).toEqual({ seconds: 200, nanoseconds: 0 });
   });
 
   it('the time now comes from the clock of the file system', () => {
-    const { tree } = world;
+    const { tree } = environment;
     const [one, other] = [tree.create(tree.root, 'a', file, {}), tree.create(tree.root, 'b', file, {})];
     for (let round = 0; round < 20; round += 1) {
       tree.write(one, 0, Buffer.from('x'));
@@ -324,7 +324,7 @@ describe('times', () => {
   });
 
   it('a time that is not set stays exactly as it is', () => {
-    const { tree } = world;
+    const { tree } = environment;
     const atime = { seconds: 5, nanoseconds: 123_456_789 };
     const id = tree.create(tree.root, 'f', file, { atime, mtime: { seconds: 6, nanoseconds: 1 } });
     tree.change(id, { mtime: 'now' });
@@ -333,8 +333,8 @@ describe('times', () => {
 });
 
 describe('a listing', () => {
-  it('a listing goes on at the right place while names are added and removed', () => {
-    const { tree } = world;
+  it('a listing resumes correctly while names are added and removed', () => {
+    const { tree } = environment;
     const names = Array.from({ length: 300 }, (_, index) => `file-${index}`);
     for (const name of names) make(name);
     const seen: string[] = [];
@@ -345,7 +345,7 @@ describe('a listing', () => {
       expect(entry.cookie).toBeGreaterThan(cookie);
       seen.push(entry.name);
       cookie = entry.cookie;
-      if (round % 3 === 0) unlinkSync(join(world.directory, entry.name));
+      if (round % 3 === 0) unlinkSync(join(environment.directory, entry.name));
       if (round % 3 === 1) make(`new-${round}`);
     }
     expect(new Set(seen).size).toBe(seen.length);
@@ -353,27 +353,27 @@ describe('a listing', () => {
   });
 
   it('a new listing shows changes of other programs at once', () => {
-    const { tree } = world;
+    const { tree } = environment;
     const list = () => [...tree.entries(tree.root, 0)].map(({ name }) => name).toSorted();
     for (let round = 0; round < 30; round += 1) {
       make('a');
       expect(list()).toEqual(['a']);
       make('b');
       expect(list()).toEqual(['a', 'b']);
-      renameSync(join(world.directory, 'b'), join(world.directory, 'c'));
+      renameSync(join(environment.directory, 'b'), join(environment.directory, 'c'));
       expect(list()).toEqual(['a', 'c']);
-      unlinkSync(join(world.directory, 'c'));
-      unlinkSync(join(world.directory, 'a'));
+      unlinkSync(join(environment.directory, 'c'));
+      unlinkSync(join(environment.directory, 'a'));
       expect(list()).toEqual([]);
     }
   });
 
-  it.each([5, 1000])('is not believed when a change in the same tick could have left the times as they are (scanned after %i ms)', (age) => {
+  it.each([5, 1000])('is not trusted if a change in the same tick could have left the times unchanged (scanned after %i ms)', (age) => {
     make('a$$CLIENT$$');
-    const directory = openSync(world.directory, 'r');
+    const directory = openSync(environment.directory, 'r');
     const stat = fstatSync(directory, { bigint: true });
     const now = () => Number(stat.ctimeNs / 1_000_000n) + age;
-    const [listings, tags] = [new Listings(now), new TagIndexes(now)];
+    const [listings, tags] = [new ListingCache(now), new TagIndexes(now)];
     const seen = () => [listings.of(1, directory, stat, false).names.length, tags.of(1, directory, stat).raw.size];
     expect(seen()).toEqual([1, 1]);
     make('b$$CLIENT$$');
@@ -395,14 +395,14 @@ describe('a listing', () => {
 
   it('a listing has a name whose file is removed before it gets a number', () => {
     make('f');
-    const young = vi.spyOn(YoungObjects.prototype, 'isYoung').mockImplementationOnce(() => {
-      unlinkSync(join(world.directory, 'f'));
+    const young = vi.spyOn(RecentInodes.prototype, 'isRecent').mockImplementationOnce(() => {
+      unlinkSync(join(environment.directory, 'f'));
       return true;
     });
-    const names = [...world.tree.entries(world.tree.root, 0)].map(({ name }) => name);
+    const names = [...environment.tree.entries(environment.tree.root, 0)].map(({ name }) => name);
     young.mockRestore();
     expect(names).toEqual(['f']);
-    expect([...world.tree.entries(world.tree.root, 0)]).toEqual([]);
+    expect([...environment.tree.entries(environment.tree.root, 0)]).toEqual([]);
   });
 
   it('a listing of 20,000 names is complete', () => {
@@ -428,7 +428,7 @@ function sameHash(): [string, string] {
 
 describe('objects', () => {
   it('names can have 255 bytes, all but `/` and NUL', () => {
-    const { tree } = world;
+    const { tree } = environment;
     const odd = Array.from({ length: 255 }, (_, index) => String.fromCharCode(index + 1)).filter((character) => character !== '/');
     const name = odd.join('');
     const id = tree.create(tree.root, name, file, {});
@@ -436,12 +436,12 @@ describe('objects', () => {
     expect([...tree.entries(tree.root, 0)].map((entry) => entry.name)).toEqual([name]);
     tree.create(tree.root, 'x'.repeat(255), folder, {});
     for (const act of [() => tree.create(tree.root, 'x'.repeat(256), file, {}), () => tree.lookup(tree.root, 'x'.repeat(256))]) {
-      expect(refusal(act)).toBe('NAMETOOLONG');
+      expect(treeErrorCode(act)).toBe('NAMETOOLONG');
     }
   });
 
   it('a file can be sparse and larger than 4 GiB', () => {
-    const { tree } = world;
+    const { tree } = environment;
     const id = tree.create(tree.root, 'f', file, {});
     const offset = 5 * 2 ** 30 + 1;
     tree.write(id, offset, Buffer.from('end'));
@@ -450,53 +450,53 @@ describe('objects', () => {
     expect(tree.read(id, offset - 2, target)).toBe(5);
     expect(target.toString('latin1', 0, 5)).toBe('\0\0end');
     tree.change(id, { size: 2 ** 33 });
-    expect(lstatSync(join(world.directory, 'f')).blocks).toBeLessThan(100);
-    expect(refusal(() => tree.write(id, Number.MAX_SAFE_INTEGER, Buffer.from('xx')))).toBe('FBIG');
-    expect(refusal(() => tree.change(id, { size: 2 ** 60 }))).toBe('FBIG');
+    expect(lstatSync(join(environment.directory, 'f')).blocks).toBeLessThan(100);
+    expect(treeErrorCode(() => tree.write(id, Number.MAX_SAFE_INTEGER, Buffer.from('xx')))).toBe('FBIG');
+    expect(treeErrorCode(() => tree.change(id, { size: 2 ** 60 }))).toBe('FBIG');
   });
 
   it('a file with holes shows its bytes on disk', () => {
     make('sparse', '');
-    truncateSync(join(world.directory, 'sparse'), 2 ** 30);
+    truncateSync(join(environment.directory, 'sparse'), 2 ** 30);
     make('small');
-    expect(world.tree.attributes(at(world.tree, 'sparse'))).toMatchObject({ size: 2 ** 30, allocated: 0 });
-    const id = at(world.tree, 'small');
-    expect(world.tree.attributes(id).allocated).toBeUndefined();
-    world.tree.write(id, 2 ** 20, Buffer.alloc(4096, 1));
-    expect(world.tree.attributes(id).allocated).toBe(8192);
+    expect(environment.tree.attributes(at(environment.tree, 'sparse'))).toMatchObject({ size: 2 ** 30, allocated: 0 });
+    const id = at(environment.tree, 'small');
+    expect(environment.tree.attributes(id).allocated).toBeUndefined();
+    environment.tree.write(id, 2 ** 20, Buffer.alloc(4096, 1));
+    expect(environment.tree.attributes(id).allocated).toBe(8192);
   });
 
   it('an open file is stale when its last name is removed', () => {
-    const { tree } = world;
+    const { tree } = environment;
     const id = tree.create(tree.root, 'f', file, {});
     tree.write(id, 0, Buffer.from('x'));
     tree.remove(tree.root, 'f');
     for (const act of [() => tree.read(id, 0, Buffer.alloc(1)), () => tree.write(id, 0, Buffer.alloc(1)), () => tree.attributes(id)]) {
-      expect(refusal(act)).toBe('STALE');
+      expect(treeErrorCode(act)).toBe('STALE');
     }
   });
 
   it('an object is created completely or not at all', () => {
-    const { tree } = world;
-    expect(refusal(() => tree.create(tree.root, 'f', file, { size: 2 ** 60 }))).toBe('FBIG');
-    expect(readdirSync(world.directory)).toEqual([]);
-    expect(refusal(() => tree.create(tree.root, 'd', folder, { size: 1 }))).toBe('ISDIR');
-    expect(readdirSync(world.directory)).toEqual([]);
+    const { tree } = environment;
+    expect(treeErrorCode(() => tree.create(tree.root, 'f', file, { size: 2 ** 60 }))).toBe('FBIG');
+    expect(readdirSync(environment.directory)).toEqual([]);
+    expect(treeErrorCode(() => tree.create(tree.root, 'd', folder, { size: 1 }))).toBe('ISDIR');
+    expect(readdirSync(environment.directory)).toEqual([]);
   });
 
   it('FIFOs and sockets can be created', () => {
-    const { tree } = world;
+    const { tree } = environment;
     for (const kind of ['fifo', 'socket'] as const) {
       const id = tree.create(tree.root, `${kind}\xff`, { kind }, { mode: 0o620 });
       expect(tree.attributes(id)).toMatchObject({ kind, mode: 0o620, links: 1 });
-      expect(refusal(() => tree.create(tree.root, `${kind}\xff`, { kind }, {}))).toBe('EXIST');
-      expect(refusal(() => tree.read(id, 0, Buffer.alloc(1)))).toBe('INVAL');
+      expect(treeErrorCode(() => tree.create(tree.root, `${kind}\xff`, { kind }, {}))).toBe('EXIST');
+      expect(treeErrorCode(() => tree.read(id, 0, Buffer.alloc(1)))).toBe('INVAL');
     }
-    expect(readdirSync(world.directory)).toHaveLength(2);
+    expect(readdirSync(environment.directory)).toHaveLength(2);
   });
 
   it('changed symlinks are brought to disk without syncing the whole file system', async () => {
-    const logged = openWorld('/dev/shm'); // tmpfs has what this needs, wherever the tests run
+    const logged = openDiskFixture('/dev/shm'); // tmpfs has what this needs, wherever the tests run
     const { tree } = logged;
     const programs = mkdtempSync(join(tmpdir(), 'farm-sync-'));
     writeFileSync(join(programs, 'sync'), '#!/bin/sh\nexit 7\n', { mode: 0o755 });
@@ -516,18 +516,18 @@ describe('objects', () => {
   });
 
   it('a file can be read whatever its mode is, and a program can be executed after it was written', async () => {
-    const { tree } = world;
+    const { tree } = environment;
     const id = tree.create(tree.root, 'true', file, { mode: 0o755 });
     tree.write(id, 0, readFileSync('/bin/true'));
     await tree.stable();
     await tree.commit(id);
-    expect(existsSync(join(world.directory, 'true'))).toBe(true);
-    chmodSync(join(world.directory, 'true'), 0o400);
+    expect(existsSync(join(environment.directory, 'true'))).toBe(true);
+    chmodSync(join(environment.directory, 'true'), 0o400);
     expect(tree.read(id, 0, Buffer.alloc(4))).toBe(4);
   });
 
   it('the tree returns the free space of its disk', () => {
-    const { totalBytes, freeBytes, totalObjects, freeObjects } = world.tree.space();
+    const { totalBytes, freeBytes, totalObjects, freeObjects } = environment.tree.space();
     expect(freeBytes).toBeLessThan(totalBytes);
     expect(freeObjects).toBeLessThan(totalObjects);
   });
@@ -539,27 +539,27 @@ describe('when the disk is full', () => {
       throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
     });
 
-  it('on a full disk, calls that need no room succeed, one warning is logged, and object numbers are written later', async () => {
+  it('calls that need no space succeed, one warning is logged, and object numbers are written later', async () => {
     for (const name of ['a', 'b', 'c']) make(name);
     const full = fill();
     let id: number;
     try {
-      expect([...world.tree.entries(world.tree.root, 0)]).toHaveLength(3);
-      id = at(world.tree, 'a');
-      expect(text(world.tree, id)).toBe('a');
-      world.tree.remove(world.tree.root, 'b');
-      world.tree.rename(world.tree.root, 'a', world.tree.root, 'd');
-      await world.tree.stable();
-      expect(world.events).toEqual(['tree.journal']);
+      expect([...environment.tree.entries(environment.tree.root, 0)]).toHaveLength(3);
+      id = at(environment.tree, 'a');
+      expect(text(environment.tree, id)).toBe('a');
+      environment.tree.remove(environment.tree.root, 'b');
+      environment.tree.rename(environment.tree.root, 'a', environment.tree.root, 'd');
+      await environment.tree.stable();
+      expect(environment.events).toEqual(['tree.journal']);
     } finally {
       full.mockRestore();
     }
-    await world.restart();
-    expect(text(world.tree, id)).toBe('a');
+    await environment.restart();
+    expect(text(environment.tree, id)).toBe('a');
   });
 
   it('on a full disk, no more new numbers are given than are skipped after a crash', async () => {
-    const open = () => atOnce(ObjectNumbers.opening(join(world.outside, 'state'), '1.1', { replaced: () => {}, failed: () => {} }));
+    const open = () => runToCompletion(ObjectNumbers.opening(join(environment.outside, 'state'), '1.1', { replaced: () => {}, failed: () => {} }));
     const place = { parent: 1, name: 'f' };
     const lost = open();
     const full = fill();
@@ -567,7 +567,7 @@ describe('when the disk is full', () => {
     const use = () => {
       for (;;) last = lost.add(`2.${last}`, 'file', place).id;
     };
-    expect(refusal(use)).toBe('NOSPC');
+    expect(treeErrorCode(use)).toBe('NOSPC');
     await lost.close();
     full.mockRestore();
     const next = open();
@@ -578,11 +578,11 @@ describe('when the disk is full', () => {
   it('if only the reserve is left, clients can read, overwrite and remove, but nothing grows', async () => {
     make('old', 'old');
     make('sparse', '');
-    truncateSync(join(world.directory, 'sparse'), 2 ** 20);
+    truncateSync(join(environment.directory, 'sparse'), 2 ** 20);
     let reserve = 0;
     const clock = { now: () => Date.now() };
-    const state = join(world.outside, 'state');
-    const tree = openDiskTree({ directory: world.directory, state, clock, unprivileged: !isRoot, reserve: () => reserve });
+    const state = join(environment.outside, 'state');
+    const tree = openDiskTree({ directory: environment.directory, state, clock, unprivileged: !isRoot, reserve: () => reserve });
     const id = tree.create(tree.root, 'new', file, {});
     tree.write(id, 0, Buffer.from('some'));
     const { freeBytes } = tree.space();
@@ -590,9 +590,9 @@ describe('when the disk is full', () => {
     reserve = 2 ** 60;
     const later = vi.spyOn(clock, 'now').mockImplementation(() => Date.now() + 5000);
     expect(tree.space().freeBytes).toBe(0);
-    expect(refusal(() => tree.write(id, 4, Buffer.from('more')))).toBe('NOSPC');
-    expect(refusal(() => tree.write(at(tree, 'sparse'), 0, Buffer.from('more')))).toBe('NOSPC');
-    expect(refusal(() => tree.create(tree.root, 'more', file, {}))).toBe('NOSPC');
+    expect(treeErrorCode(() => tree.write(id, 4, Buffer.from('more')))).toBe('NOSPC');
+    expect(treeErrorCode(() => tree.write(at(tree, 'sparse'), 0, Buffer.from('more')))).toBe('NOSPC');
+    expect(treeErrorCode(() => tree.create(tree.root, 'more', file, {}))).toBe('NOSPC');
     tree.write(at(tree, 'old'), 0, Buffer.from('new'));
     expect(text(tree, at(tree, 'old'))).toBe('new');
     tree.remove(tree.root, 'new');
@@ -601,16 +601,16 @@ describe('when the disk is full', () => {
   });
 });
 
-describe('it does not begin', () => {
+describe('opening fails', () => {
   it('a tree without its directory cannot be opened', () => {
     const clock = { now: () => 0 };
-    expect(() => openDiskTree({ directory: '/nowhere/at/all', state: join(world.outside, 's'), clock, unprivileged: true })).toThrow('cannot be opened');
+    expect(() => openDiskTree({ directory: '/nowhere/at/all', state: join(environment.outside, 's'), clock, unprivileged: true })).toThrow('cannot be opened');
   });
 
-  it('a tree cannot be opened without the right to give files to others', () => {
+  it('a tree cannot be opened without permission to change owners', () => {
     if (isRoot) process.seteuid?.(65_534);
     try {
-      expect(() => openDiskTree({ directory: world.directory, state: join(world.outside, 's'), clock: { now: () => 0 } })).toThrow('root only');
+      expect(() => openDiskTree({ directory: environment.directory, state: join(environment.outside, 's'), clock: { now: () => 0 } })).toThrow('root only');
     } finally {
       if (isRoot) process.seteuid?.(0);
     }

@@ -21,7 +21,7 @@ import { expect, it } from 'vitest';
 import { systemCode } from '../../../src/base/errors.ts';
 import { type ObjectId, type Tree, TreeError } from '../../../src/tree/tree.ts';
 import { assertInTime } from '../../support/fuzz.ts';
-import { at, openWorld, text, type World } from './world.ts';
+import { at, openDiskFixture, text, type Environment } from './fixture.ts';
 
 const names = ['a', 'b', 'c', '\xe9\xff', 'x (deleted)'];
 const name = fc.constantFrom(...names);
@@ -63,7 +63,7 @@ function throughNoSymlink(base: string, path: string): void {
 }
 
 /** Runs an operation by node:fs below `base`. `mark` makes contents differ. */
-function byHand(base: string, operation: Exclude<Operation, { do: 'restart' }>, mark: string): void {
+function applyWithFs(base: string, operation: Exclude<Operation, { do: 'restart' }>, mark: string): void {
   for (const path of 'to' in operation ? [operation.path, operation.to] : [operation.path]) throughNoSymlink(base, path);
   const here = bytes(`${base}/${operation.path}`);
   switch (operation.do) {
@@ -86,7 +86,7 @@ function byHand(base: string, operation: Exclude<Operation, { do: 'restart' }>, 
       return;
     case 'replace': {
       const next = bytes(`${base}-next`);
-      writeFileSync(next, mark); // before the old one goes, so that it cannot have its inode
+      writeFileSync(next, mark); // create it before removing the old one, so that the inode is not reused
       unlinkSync(here);
       renameSync(next, here);
       return;
@@ -129,7 +129,7 @@ function split(tree: Tree, path: string): [ObjectId, string] {
 }
 
 /** Runs an operation through the tree. */
-function byTree(tree: Tree, operation: Exclude<Operation, { do: 'restart' }>, mark: string): void {
+function applyWithTree(tree: Tree, operation: Exclude<Operation, { do: 'restart' }>, mark: string): void {
   const [parent, name] = split(tree, operation.path);
   switch (operation.do) {
     case 'file':
@@ -226,10 +226,10 @@ class Check {
   private readonly meanings = new Map<ObjectId, bigint>();
   private ids = new Map<string, ObjectId>();
   private inodes = new Map<string, bigint>();
-  private readonly world: World;
+  private readonly environment: Environment;
 
-  constructor(world: World) {
-    this.world = world;
+  constructor(environment: Environment) {
+    this.environment = environment;
   }
 
   private meaning(path: string): bigint {
@@ -241,9 +241,9 @@ class Check {
     const inodesBefore = new Set(this.inodes.values());
     this.ids = new Map();
     this.inodes = new Map();
-    const twin = dumpDirectory(this.world.twin, this.inodes);
+    const twin = dumpDirectory(this.environment.twin, this.inodes);
     this.oldNumbers(before, inodesBefore, new Set(this.inodes.values()));
-    expect(dumpTree(this.world.tree, this.ids).toSorted()).toEqual(twin.toSorted());
+    expect(dumpTree(this.environment.tree, this.ids).toSorted()).toEqual(twin.toSorted());
     for (const [path, id] of this.ids) {
       const known = this.meanings.get(id);
       if (known !== undefined) expect(this.meaning(path)).toBe(known);
@@ -256,7 +256,7 @@ class Check {
     for (const id of before.values()) {
       const meaning = this.meanings.get(id);
       if (meaning === undefined || !presentBefore.has(meaning)) continue;
-      const found = outcome(() => void this.world.tree.attributes(id));
+      const found = outcome(() => void this.environment.tree.attributes(id));
       if (!present.has(meaning)) {
         expect(found).toBe('STALE');
         this.meanings.delete(id);
@@ -270,16 +270,16 @@ class Check {
 it('a disk tree does the same as node:fs, also after restarts and changes by others, and no number ever means another object', async () => {
   await assertInTime(
     fc.asyncProperty(fc.array(operation, { minLength: 1, maxLength: 25, size: 'max' }), async (operations) => {
-      const world = openWorld();
-      const check = new Check(world);
+      const environment = openDiskFixture();
+      const check = new Check(environment);
       try {
         for (const [index, operation] of operations.entries()) {
           if (operation.do === 'restart') {
-            await world.restart(operation.inOrder);
+            await environment.restart(operation.inOrder);
           } else {
             const mark = `<${index}>`;
-            const expected = outcome(() => byHand(world.twin, operation, mark));
-            const done = outcome(() => (operation.behind ? byHand(world.directory, operation, mark) : byTree(world.tree, operation, mark)));
+            const expected = outcome(() => applyWithFs(environment.twin, operation, mark));
+            const done = outcome(() => (operation.behind ? applyWithFs(environment.directory, operation, mark) : applyWithTree(environment.tree, operation, mark)));
             // link(2) says PERM of a directory, a tree ISDIR; and the kernel looks at the two paths in another order.
             const isLink = operation.do === 'link' || operation.do === 'rename';
             if (isLink && done !== 'done') expect(expected).not.toBe('done');
@@ -287,9 +287,9 @@ it('a disk tree does the same as node:fs, also after restarts and changes by oth
           }
           check.all();
         }
-        expect(world.events).toEqual([]);
+        expect(environment.events).toEqual([]);
       } finally {
-        await world.end();
+        await environment.end();
       }
     }),
     { most: 60, milliseconds: 4000 },

@@ -1,4 +1,4 @@
-// Owners of files in a disk tree are kept to their quotas.
+// Tests per-owner quotas in a disk tree.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import type { DiskTree } from '../../../src/tree/disk/disk-tree.ts';
 import { openDiskTree } from '../../../src/tree/disk/open-disk-tree.ts';
 import { countUsage } from '../../../src/tree/disk/owner-usage.ts';
 import { TreeError } from '../../../src/tree/tree.ts';
-import { isRoot } from './world.ts';
+import { isRoot } from './fixture.ts';
 
 const { uid } = userInfo();
 const KiB = 1024;
@@ -51,7 +51,7 @@ function outcome(act: () => unknown): string {
   }
 }
 
-test('a full owner may overwrite, cut and remove, and then write again; the log names the owner once', async () => {
+test('an owner at quota can overwrite, truncate and remove, then write again, and is logged once', async () => {
   await open(100 * KiB);
   create('a');
   create('b');
@@ -71,7 +71,7 @@ test('files that were there before count, and so do empty ones', async () => {
   expect(['a', 'b', 'c'].map((name) => outcome(() => create(name)))).toEqual(['done', 'done', 'DQUOT']);
 });
 
-test('a refusal leads to a count, which finds what was removed on the server', async () => {
+test('a refusal triggers a rescan, which finds files removed on the server', async () => {
   writeFileSync(join(directory, 'old'), Buffer.alloc(200 * KiB, 1));
   await open(100 * KiB);
   rmSync(join(directory, 'old'));
@@ -82,7 +82,7 @@ test('a refusal leads to a count, which finds what was removed on the server', a
   expect(outcome(() => create('a'))).toBe('done');
 });
 
-test('a file that is removed during a count makes room once', async () => {
+test('a file removed during a rescan is credited once', async () => {
   for (const name of ['a', 'b']) writeFileSync(join(directory, name), Buffer.alloc(80 * KiB, 1));
   await open(100 * KiB);
   now += 10_000;
@@ -112,7 +112,7 @@ test.runIf(isRoot)('a file that is given away counts for its new owner, and othe
   expect([1001, 1002].map((owner) => outcome(() => create(`of ${owner}`, owner)))).toEqual(['DQUOT', 'done']);
 });
 
-test('after any changes the room that is left is what a count of all files says', async () => {
+test('remaining quota matches a full scan after any changes', async () => {
   const quota = 10_000 * KiB;
   await open(quota);
   const name = fc.constantFrom('a', 'b', 'c', 'd');

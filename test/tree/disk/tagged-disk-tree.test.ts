@@ -6,22 +6,22 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Ipv4, Mac } from '../../../src/base/addresses.ts';
 import { taggedDiskTree } from '../../../src/tree/disk/tagged-disk-tree.ts';
-import { fitOf, parseDirective, parseTaggedName, type TagClient } from '../../../src/tree/tags/tags.ts';
+import { rankTag, parseDirective, parseTaggedName, type TagClient } from '../../../src/tree/tags/tags.ts';
 import { type ObjectId, type Tree, TreeError } from '../../../src/tree/tree.ts';
 import { assertInTime } from '../../support/fuzz.ts';
-import { at, openWorld, refusal, text, type World } from './world.ts';
+import { at, openDiskFixture, treeErrorCode, text, type Environment } from './fixture.ts';
 
 const one: TagClient = { address: '10.0.0.7' as Ipv4, host: 'n1', fqdn: 'n1.farm.lan', mac: '52:54:00:00:00:01' as Mac, groups: ['lab'] };
 const two: TagClient = { address: '10.0.1.8' as Ipv4, host: 'n2', fqdn: 'n2.farm.lan', mac: undefined, groups: ['hpc', 'gpu'] };
 
-let world: World;
+let environment: Environment;
 beforeEach(() => {
-  world = openWorld();
+  environment = openDiskFixture();
 });
-afterEach(() => world.end());
+afterEach(() => environment.end());
 
 function write(name: string, content = name): void {
-  writeFileSync(join(world.directory, name), content);
+  writeFileSync(join(environment.directory, name), content);
 }
 
 /** Returns the text that a client reads under a name, or the code of the error. */
@@ -57,7 +57,7 @@ const tags = [
 function naive(stored: ReadonlySet<string>, name: string, client: TagClient): string | undefined {
   const versions = [...stored].flatMap((raw) => {
     const tagged = parseTaggedName(raw);
-    const fit = tagged?.plain === name ? fitOf(tagged.tag, client) : undefined;
+    const fit = tagged?.plain === name ? rankTag(tagged.tag, client) : undefined;
     return fit === undefined ? [] : [{ raw, fit }];
   });
   versions.sort((a, b) => a.fit.row - b.fit.row || a.fit.within - b.fit.within || (a.raw < b.raw ? -1 : 1));
@@ -71,7 +71,7 @@ function naive(stored: ReadonlySet<string>, name: string, client: TagClient): st
 
 /** Removes a name if it exists, and creates it otherwise. */
 function toggle(raw: string, stored: Set<string>, by: 'hand' | 'tree'): void {
-  const { tree, directory } = world;
+  const { tree, directory } = environment;
   if (stored.delete(raw)) {
     if (by === 'hand') unlinkSync(join(directory, raw));
     else tree.remove(tree.root, raw);
@@ -94,7 +94,7 @@ describe('a client of a tagged tree', () => {
     const step = fc.record({ raw: rawName, by: fc.constantFrom('hand' as const, 'tree' as const), filler: fc.boolean() });
     await assertInTime(
       fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 25, size: 'max' }), async (steps) => {
-        const { tree, directory } = world;
+        const { tree, directory } = environment;
         const views = [one, two].map((client) => ({ client, view: taggedDiskTree(tree, client) }));
         const stored = new Set<string>();
         for (const { raw, by, filler } of steps) {
@@ -110,48 +110,48 @@ describe('a client of a tagged tree', () => {
 
   it('a client sees a new version in a directory of 1000 names at once', () => {
     for (let index = 0; index < 1000; index += 1) write(`f${index}`);
-    const view = taggedDiskTree(world.tree, one);
+    const view = taggedDiskTree(environment.tree, one);
     expect(seen(view, 'f7')).toBe('f7');
-    world.tree.tags(world.tree.root, 'anew');
+    environment.tree.tags(environment.tree.root, 'anew');
     write('f7$$HOST=n1$$');
-    // A directory that was just changed is read again for a fifth of the time only.
+    // Rescans of a recently changed directory are limited to a fifth of the time.
     const until = Date.now() + 2000;
     let now = seen(view, 'f7');
     while (now === 'f7' && Date.now() < until) now = seen(view, 'f7');
     expect(now).toBe('f7$$HOST=n1$$');
-    unlinkSync(join(world.directory, 'f7$$HOST=n1$$'));
+    unlinkSync(join(environment.directory, 'f7$$HOST=n1$$'));
     expect(seen(view, 'f7')).toBe('f7');
   });
 
   it('all clients have the same number for an object', () => {
     write('f$$HOST=n1$$');
     write('f');
-    const [mine, theirs] = [taggedDiskTree(world.tree, one), taggedDiskTree(world.tree, two)];
-    expect(mine.lookup(mine.root, 'f')).toBe(world.tree.lookup(world.tree.root, 'f$$HOST=n1$$'));
-    expect(theirs.lookup(theirs.root, 'f')).toBe(world.tree.lookup(world.tree.root, 'f'));
+    const [mine, theirs] = [taggedDiskTree(environment.tree, one), taggedDiskTree(environment.tree, two)];
+    expect(mine.lookup(mine.root, 'f')).toBe(environment.tree.lookup(environment.tree.root, 'f$$HOST=n1$$'));
+    expect(theirs.lookup(theirs.root, 'f')).toBe(environment.tree.lookup(environment.tree.root, 'f'));
     expect(mine.lookup(mine.root, 'f$$$$')).toBe(theirs.lookup(theirs.root, 'f'));
   });
 
   it('a client can neither see nor create names with tags', () => {
     write('f$$HOST=n2$$');
     write('g');
-    const view = taggedDiskTree(world.tree, one);
+    const view = taggedDiskTree(environment.tree, one);
     expect(listed(view)).toEqual(['g']);
     const name = 'f$$HOST=n2$$';
-    expect(refusal(() => view.lookup(view.root, name))).toBe('NOENT');
-    expect(refusal(() => view.remove(view.root, name))).toBe('NOENT');
-    expect(refusal(() => view.create(view.root, 'h$$CLIENT$$', { kind: 'file' }, {}))).toBe('BADNAME');
-    expect(refusal(() => view.rename(view.root, 'g', view.root, 'g$$CLIENT$$'))).toBe('BADNAME');
-    expect(refusal(() => view.link(view.lookup(view.root, 'g'), view.root, '$$CREATE=IP$$'))).toBe('BADNAME');
+    expect(treeErrorCode(() => view.lookup(view.root, name))).toBe('NOENT');
+    expect(treeErrorCode(() => view.remove(view.root, name))).toBe('NOENT');
+    expect(treeErrorCode(() => view.create(view.root, 'h$$CLIENT$$', { kind: 'file' }, {}))).toBe('BADNAME');
+    expect(treeErrorCode(() => view.rename(view.root, 'g', view.root, 'g$$CLIENT$$'))).toBe('BADNAME');
+    expect(treeErrorCode(() => view.link(view.lookup(view.root, 'g'), view.root, '$$CREATE=IP$$'))).toBe('BADNAME');
   });
 
   it('a client creates versions of its own where there is a CREATE rule', () => {
     write('$$CREATE=IP$$', '');
     write('f', 'for all');
-    const view = taggedDiskTree(world.tree, one);
-    const own = (name: string) => world.tree.lookup(world.tree.root, `${name}$$IP=10.0.0.7$$`);
+    const view = taggedDiskTree(environment.tree, one);
+    const own = (name: string) => environment.tree.lookup(environment.tree.root, `${name}$$IP=10.0.0.7$$`);
     expect(seen(view, 'f')).toBe('for all');
-    expect(refusal(() => view.create(view.root, 'f', { kind: 'file' }, {}))).toBe('EXIST');
+    expect(treeErrorCode(() => view.create(view.root, 'f', { kind: 'file' }, {}))).toBe('EXIST');
     expect(view.create(view.root, 'file', { kind: 'file' }, {})).toBe(own('file'));
     expect(view.create(view.root, 'directory', { kind: 'directory' }, {})).toBe(own('directory'));
     expect(view.create(view.root, 'symlink', { kind: 'symlink', target: 'x' }, {})).toBe(own('symlink'));
@@ -161,9 +161,9 @@ describe('a client of a tagged tree', () => {
     view.rename(view.root, 'file', view.root, 'f');
     expect(own('f')).toBe(own('link'));
     expect(seen(view, 'f$$$$')).toBe('for all');
-    expect(seen(taggedDiskTree(world.tree, two), 'f')).toBe('for all');
+    expect(seen(taggedDiskTree(environment.tree, two), 'f')).toBe('for all');
     expect(listed(view)).toEqual(['directory', 'f', 'fifo', 'link', 'symlink']);
-    expect(listed(taggedDiskTree(world.tree, two))).toEqual(['f']);
+    expect(listed(taggedDiskTree(environment.tree, two))).toEqual(['f']);
     view.remove(view.root, 'f');
     expect(seen(view, 'f')).toBe('for all');
   });
@@ -171,22 +171,22 @@ describe('a client of a tagged tree', () => {
   it('a client never sees the plain file where there is an ALWAYS rule', () => {
     write('f', 'for all');
     write('f$$ALWAYS=CLIENT$$', '');
-    const view = taggedDiskTree(world.tree, one);
+    const view = taggedDiskTree(environment.tree, one);
     expect(seen(view, 'f')).toBe('NOENT');
     view.write(view.create(view.root, 'f', { kind: 'file' }, {}), 0, Buffer.from('clients'));
-    expect(seen(taggedDiskTree(world.tree, two), 'f')).toBe('clients');
-    expect(text(world.tree, at(world.tree, 'f'))).toBe('for all');
+    expect(seen(taggedDiskTree(environment.tree, two), 'f')).toBe('clients');
+    expect(text(environment.tree, at(environment.tree, 'f'))).toBe('for all');
   });
 
   it('a version whose name would be too long is refused', () => {
     write('$$CREATE=IP$$', '');
-    const view = taggedDiskTree(world.tree, one);
-    expect(refusal(() => view.create(view.root, 'x'.repeat(245), { kind: 'file' }, {}))).toBe('NAMETOOLONG');
+    const view = taggedDiskTree(environment.tree, one);
+    expect(treeErrorCode(() => view.create(view.root, 'x'.repeat(245), { kind: 'file' }, {}))).toBe('NAMETOOLONG');
   });
 
   it('a user sees a version for him as soon as it exists', () => {
     write('f', 'for all');
-    const view = taggedDiskTree(world.tree, one);
+    const view = taggedDiskTree(environment.tree, one);
     const user = view.forUser?.({ uid: 5, gids: [100, 200] }) ?? view;
     expect(seen(user, 'f')).toBe('for all');
     write('f$$GID=200$$');

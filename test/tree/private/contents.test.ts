@@ -26,7 +26,7 @@ function linkOf(fd: string): string {
   }
 }
 
-test('all files whose names could not be brought to disk are refused, not only the first', async () => {
+test('a failed directory sync fails all affected files, not only the first', async () => {
   const top = temporaryDirectory();
   const contents = new Contents(join(top, 'content'));
   const files = [1, 2, 3, 4, 5, 6, 7, 8];

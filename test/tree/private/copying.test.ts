@@ -1,16 +1,16 @@
-// Large files of an image that nodes change: they are copied while the server goes on.
+// Tests background copy-up of large image files.
 
 import { readdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { atOnce } from '../../../src/base/steps.ts';
+import { runToCompletion } from '../../../src/base/steps.ts';
 import { statusNumbers as nfs } from '../../../src/nfs/status.ts';
 import type { Base } from '../../../src/tree/base.ts';
 import { type ImageEntry, imageBase } from '../../../src/tree/image-base.ts';
 import { OpenFiles } from '../../../src/tree/open-files.ts';
 import { LayeredTree } from '../../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../../src/tree/private/private-store.ts';
-import { nfsWorld } from '../../support/nfs-world.ts';
+import { nfsEnvironment } from '../../support/nfs-fixture.ts';
 import { client as node, temporaryDirectory, testDisk } from '../fixtures.ts';
 
 const size = 20 * 1024 * 1024;
@@ -27,18 +27,18 @@ function imageWithLargeFile(): Base {
   return imageBase('test/000000000001', top, entries);
 }
 
-async function world() {
+async function environment() {
   const directory = temporaryDirectory();
-  const store = atOnce(PrivateStore.opening(directory, imageWithLargeFile(), node));
+  const store = runToCompletion(PrivateStore.opening(directory, imageWithLargeFile(), node));
   const tree = new LayeredTree({ store, client: node, imageFiles: new OpenFiles(), clock: { now: () => 0 }, disk: testDisk() });
-  const { client, root } = nfsWorld(tree);
+  const { client, root } = nfsEnvironment(tree);
   const { handle } = await client.lookup(root, 'disk');
   if (handle === undefined) throw new Error('the file is not there');
   return { store, tree, client, root, file: handle, contents: () => readdirSync(join(directory, 'content')) };
 }
 
-test('a large file of the image is copied while other calls are answered, once for all writes, and has its name when it is whole', async () => {
-  const { store, tree, client, root, file, contents } = await world();
+test('a large file is copied once, without blocking other calls, and appears only when complete', async () => {
+  const { store, tree, client, root, file, contents } = await environment();
   const order: string[] = [];
   const writes = [0, size - 5].map((offset) => client.write(file, offset, Buffer.from('WRITE')).then(() => order.push('written')));
   for (let call = 0; call < 5; call++) {
@@ -58,7 +58,7 @@ test('a large file of the image is copied while other calls are answered, once f
 });
 
 test('a large file that is removed while it is copied leaves nothing', async () => {
-  const { store, client, root, file, contents } = await world();
+  const { store, client, root, file, contents } = await environment();
   const [written, removed] = await Promise.all([client.write(file, 0, Buffer.from('x')), client.remove(root, 'disk')]);
   expect([written.status, removed.status]).toEqual([nfs.STALE, nfs.OK]);
   expect(contents()).toEqual([]);
@@ -66,7 +66,7 @@ test('a large file that is removed while it is copied leaves nothing', async () 
 });
 
 test('a file that is emptied is not copied before', async () => {
-  const { store, client, file, contents } = await world();
+  const { store, client, file, contents } = await environment();
   const emptied = client.setattr(file, { size: 0 });
   expect(contents()).toEqual([expect.stringMatching(/^[0-9a-f]+$/)]);
   expect((await emptied).status).toBe(nfs.OK);

@@ -3,7 +3,7 @@
 import { copyFileSync, cpSync, readdirSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { atOnce } from '../../../src/base/steps.ts';
+import { runToCompletion } from '../../../src/base/steps.ts';
 import { OpenFiles } from '../../../src/tree/open-files.ts';
 import { LayeredTree } from '../../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../../src/tree/private/private-store.ts';
@@ -14,7 +14,7 @@ import { client, temporaryDirectory, testDisk, testImage } from '../fixtures.ts'
 const image = testImage('test/000000000001', { 'etc/': '', 'etc/hosts': 'localhost' });
 
 function open(directory: string, isHeld = false) {
-  const store = atOnce(PrivateStore.opening(directory, image, client));
+  const store = runToCompletion(PrivateStore.opening(directory, image, client));
   if (isHeld) store.hold();
   const clock = { now: () => 1_800_000_000_000 };
   return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock, disk: testDisk(), quota: () => unlimited }) };
@@ -75,7 +75,7 @@ it.each(['goes on', 'is opened again'])('a held tree is copied as of one moment,
   expect(texts(copy.tree)).toEqual(before);
   await copy.store.close();
 
-  store.unused.letGo();
+  store.unused.release();
   await tree.stable();
   expect(readdirSync(join(directory, 'content'))).toHaveLength(5); // `empty` was never written
   await store.close();

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/base/clock.ts';
-import { atOnce } from '../../../src/base/steps.ts';
+import { runToCompletion } from '../../../src/base/steps.ts';
 import { renderOverlay } from '../../../src/overlay/render.ts';
 import { readOverlaySources } from '../../../src/overlay/sources.ts';
 import type { Base } from '../../../src/tree/base.ts';
@@ -35,7 +35,7 @@ const layout = {
 const disk = testDisk();
 
 function open(directory: string, base: Base): { tree: LayeredTree; store: PrivateStore } {
-  const store = atOnce(PrivateStore.opening(directory, base, client));
+  const store = runToCompletion(PrivateStore.opening(directory, base, client));
   return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: systemClock, disk }) };
 }
 
@@ -210,11 +210,11 @@ describe('a large file of an overlay', () => {
     const { tree, store } = open(temporaryDirectory(), served());
     expect(text(tree, 'tool')).toBe(large('a').toString());
     const before = tree.attributes(at(tree, 'tool'));
-    atOnce(store.replacingBase(served()));
+    runToCompletion(store.replacingBase(served()));
     expect(tree.attributes(at(tree, 'tool'))).toEqual(before);
     writeFileSync(join(overlay, 'tool.new'), large('b'));
     renameSync(join(overlay, 'tool.new'), join(overlay, 'tool'));
-    atOnce(store.replacingBase(served()));
+    runToCompletion(store.replacingBase(served()));
     expect(text(tree, 'tool')).toBe(large('b').toString());
     expect(tree.attributes(at(tree, 'tool')).mtime).not.toEqual(before.mtime);
   });

@@ -1,7 +1,7 @@
 // Listings of private directories that change while they are read.
 
 import { expect, test, vi } from 'vitest';
-import { atOnce } from '../../../src/base/steps.ts';
+import { runToCompletion } from '../../../src/base/steps.ts';
 import { OpenFiles } from '../../../src/tree/open-files.ts';
 import { LayeredTree } from '../../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../../src/tree/private/private-store.ts';
@@ -12,7 +12,7 @@ const files = Array.from({ length: 50 }, (_, index) => `f${index}`);
 const base = testImage('test/000000000001', { 'image/': '', ...Object.fromEntries(files.map((name) => [`image/${name}`, name])) });
 
 function openTree(): LayeredTree {
-  const store = atOnce(PrivateStore.opening(temporaryDirectory(), base, client));
+  const store = runToCompletion(PrivateStore.opening(temporaryDirectory(), base, client));
   const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => 0 }, disk: testDisk() });
   const own = tree.create(tree.root, 'own', { kind: 'directory' }, {});
   for (const name of files) tree.create(own, name, { kind: 'file' }, {});
@@ -23,7 +23,7 @@ test('a large directory is listed in many calls without looking at all names in 
   const count = 1500;
   const many = Array.from({ length: count }, (_, index) => `image/f${index}`);
   const image = testImage('test/000000000001', { 'image/': '', ...Object.fromEntries(many.map((name) => [name, '-> x'])) });
-  const store = atOnce(PrivateStore.opening(temporaryDirectory(), image, client));
+  const store = runToCompletion(PrivateStore.opening(temporaryDirectory(), image, client));
   const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => 0 }, disk: testDisk() });
   const directory = tree.lookup(tree.root, 'image');
   for (let file = 0; file < count; file++) tree.create(directory, `own${file}`, { kind: 'symlink', target: 'x' }, {});

@@ -1,9 +1,9 @@
-// Private trees that have given all their numbers, and journals that are written anew while the tree goes on.
+// Tests object number exhaustion and online journal compaction in private trees.
 
 import { appendFileSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { atOnce } from '../../../src/base/steps.ts';
+import { runToCompletion } from '../../../src/base/steps.ts';
 import { firstPrivateId, lastPrivateNumber } from '../../../src/tree/base.ts';
 import { OpenFiles } from '../../../src/tree/open-files.ts';
 import { LayeredTree } from '../../../src/tree/private/layered-tree.ts';
@@ -14,7 +14,7 @@ import { client, temporaryDirectory, testDisk, testImage } from '../fixtures.ts'
 const base = testImage('test/000000000001', { 'etc/': '', 'etc/hosts': 'localhost' });
 
 function open(directory: string, over = base) {
-  const store = atOnce(PrivateStore.opening(directory, over, client));
+  const store = runToCompletion(PrivateStore.opening(directory, over, client));
   return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => 0 }, disk: testDisk() }) };
 }
 
@@ -32,8 +32,8 @@ function texts(tree: Tree): Record<string, string> {
   return Object.fromEntries([...tree.entries(tree.root, 0)].filter(({ id }) => tree.attributes(id).kind === 'file').map(({ name, id }) => [name, text(id)]));
 }
 
-describe('a tree that has given its last number', () => {
-  it('goes on with the numbers of removed objects, also after a restart and over another image', async () => {
+describe('a tree that has run out of object numbers', () => {
+  it('reuses those of removed objects, even after a restart or image change', async () => {
     const directory = temporaryDirectory();
     const { store, tree } = open(directory);
     write(tree, 'old');
@@ -56,7 +56,7 @@ describe('a tree that has given its last number', () => {
     expect(Math.max(...made)).toBe(lastPrivateNumber);
   });
 
-  it('lists new names first also after their cookies were given anew', async () => {
+  it('still lists new names first after cookies are reassigned', async () => {
     const directory = temporaryDirectory();
     const first = open(directory);
     for (const name of ['a', 'b', 'c']) write(first.tree, name);
@@ -73,7 +73,7 @@ describe('a tree that has given its last number', () => {
   });
 });
 
-it('a long journal is written anew while the tree goes on, and has all changes then', async () => {
+it('a long journal is compacted online without losing changes', async () => {
   const directory = temporaryDirectory();
   const { store, tree } = open(directory);
   const journal = join(directory, 'journal');
@@ -94,7 +94,7 @@ it('a long journal is written anew while the tree goes on, and has all changes t
   const crashed = open(directory).tree;
   expect([...crashed.entries(crashed.root, 0)]).toEqual(expected);
   expect(texts(crashed)).toEqual(texts(tree));
-  expect(store.isInPlace()).toBe(true); // the new file is not taken for one that somebody put there
+  expect(store.isInPlace()).toBe(true); // the new file is not mistaken for an external replacement
   writeFileSync(`${journal}-other`, readFileSync(journal));
   renameSync(`${journal}-other`, journal);
   expect(store.isInPlace()).toBe(false);

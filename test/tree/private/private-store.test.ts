@@ -3,8 +3,8 @@
 import { appendFileSync, chownSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import { Journal } from '../../../src/base/journal.ts';
-import { atOnce } from '../../../src/base/steps.ts';
+import { Journal } from '../../../src/base/journal/journal.ts';
+import { runToCompletion } from '../../../src/base/steps.ts';
 import type { Base } from '../../../src/tree/base.ts';
 import { graft, type OverlayFile } from '../../../src/tree/graft.ts';
 import { type ImageEntry, imageBase } from '../../../src/tree/image-base.ts';
@@ -26,7 +26,7 @@ interface Options {
 }
 
 function open(directory: string, base: Base, { quota = () => unlimited, disk = testDisk(), now = () => 1_800_000_000_000 }: Options = {}) {
-  const store = atOnce(PrivateStore.opening(directory, base, client));
+  const store = runToCompletion(PrivateStore.opening(directory, base, client));
   return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now }, disk, quota }) };
 }
 
@@ -58,7 +58,7 @@ const overlay = (path: string, content: string): OverlayFile => ({
   body: { kind: 'bytes', bytes: Buffer.from(content) },
 });
 
-it.runIf(process.geteuid?.() === 0)('what root keeps of a node is for whoever has the directory above', async () => {
+it.runIf(process.geteuid?.() === 0)('node files stored by root belong to the owner of the parent directory', async () => {
   const top = temporaryDirectory();
   chownSync(top, 64_123, 64_124);
   const { store, tree } = open(join(top, 'private/n1'), testImage('test/000000000001', layout));
@@ -156,7 +156,7 @@ describe('a tree of many files', () => {
     await after.store.close();
   });
 
-  it('records written files by the thousand, and the rest when it is closed', async () => {
+  it('records written files in batches of a thousand, and the rest on close', async () => {
     const directory = temporaryDirectory();
     const { store, tree } = open(directory, base);
     for (let file = 0; file < 2500; file++) tree.create(tree.root, `f${file}`, { kind: 'file' }, {});
@@ -179,7 +179,7 @@ describe('a quota', () => {
     tree.write(file, 4096, block);
     expect(refusal(() => tree.write(file, 8192, Buffer.from('x')))).toBe('DQUOT');
     expect(tree.attributes(file).size).toBe(8192);
-    tree.write(file, 100, block); // over what is there already
+    tree.write(file, 100, block); // overwrites existing data
     expect(refusal(() => tree.write(at(tree, 'etc/hosts'), 0, Buffer.from('x')))).toBe('DQUOT');
     tree.change(file, { size: 2 ** 40 }); // a hole is free
     expect(refusal(() => tree.write(file, 2 ** 39, Buffer.from('x')))).toBe('DQUOT');
@@ -238,7 +238,7 @@ describe('another base', () => {
     expect(text(tree, at(tree, 'bin/dash'))).toBe('a shell');
   });
 
-  it('a written file stays if another base makes it one with a file that the node removed', () => {
+  it('a written file survives if a new base hard-links it to a file the node removed', () => {
     const directory = temporaryDirectory();
     const old = open(directory, testImage('test/000000000001', { ...layout, 'bin/dash': 'another' })).tree;
     old.write(at(old, 'bin/sh'), 0, Buffer.from('A'));
@@ -287,19 +287,19 @@ describe('another base', () => {
     tree.change(at(tree, 'etc/motd'), { mode: 0o600 });
     tree.create(at(tree, 'etc'), 'own', { kind: 'file' }, {});
     const before = tree.attributes(at(tree, 'etc'));
-    atOnce(store.replacingBase(graft(image, [overlay('etc/motd', 'a longer text'), overlay('etc/more/x', 'x')])));
+    runToCompletion(store.replacingBase(graft(image, [overlay('etc/motd', 'a longer text'), overlay('etc/more/x', 'x')])));
     expect(text(tree, at(tree, 'etc/motd'))).toBe('a longer text');
     expect(tree.attributes(at(tree, 'etc/motd')).mode).toBe(0o600);
     const after = tree.attributes(at(tree, 'etc'));
     expect(after.ctime).not.toEqual(before.ctime);
     expect(after.mtime).not.toEqual(before.mtime);
     expect(after.links).toBe(before.links + 1);
-    atOnce(store.replacingBase(image));
+    runToCompletion(store.replacingBase(image));
     expect(refusal(() => at(tree, 'etc/motd'))).toBe('NOENT');
     expect(tree.attributes(at(tree, 'etc/own')).kind).toBe('file');
   });
 
-  it('a file whose copy did not reach the disk is that of the image again', () => {
+  it('a file reverts to the image if its copy did not reach the disk', () => {
     const [directory, base] = [temporaryDirectory(), testImage('test/000000000001', layout)];
     const { tree } = open(directory, base);
     tree.write(at(tree, 'etc/hosts'), 0, Buffer.from('L'));
@@ -309,7 +309,7 @@ describe('another base', () => {
   });
 });
 
-describe('without room for the journal', () => {
+describe('without space for the journal', () => {
   /** Makes writes fail as on a full disk. The returned function ends that. */
   function fillDisk(): () => void {
     const refuse = () => {
@@ -329,7 +329,7 @@ describe('without room for the journal', () => {
   it.each([
     ['overlays are rendered anew', published],
     ['it boots another image', testImage('test/000000000002', { 'aaa/': '', ...layout, 'etc/motd': 'new' })],
-  ])('a node can read when %s; changes are refused until there is room, and nothing is lost', async (_when, base) => {
+  ])('a node can read when %s; changes fail until space is freed, and nothing is lost', async (_when, base) => {
     const directory = temporaryDirectory();
     const contents = () => readdirSync(join(directory, 'content')).length;
     const before = open(directory, image);
@@ -338,13 +338,13 @@ describe('without room for the journal', () => {
     const makeRoom = fillDisk();
     let { tree, store } = before;
     try {
-      if (base === published) atOnce(store.replacingBase(base));
+      if (base === published) runToCompletion(store.replacingBase(base));
       else ({ tree, store } = open(directory, base));
       for (const each of [tree, open(directory, base).tree]) {
         expect([text(each, at(each, 'etc/hosts')), text(each, at(each, 'etc/motd'))]).toEqual(['Localhost', 'new']);
         expect(refusal(() => each.create(each.root, 'f', { kind: 'file' }, {}))).toBe('NOSPC');
         expect(refusal(() => each.write(at(each, 'bin/sh'), 0, Buffer.from('x')))).toBe('NOSPC');
-        expect(contents()).toBe(1); // no copy stays of what was refused
+        expect(contents()).toBe(1); // a refused change leaves no copy
       }
     } finally {
       makeRoom();
@@ -406,7 +406,7 @@ describe('a power cut', () => {
     const content = join(directory, 'content', readdirSync(join(directory, 'content'))[0] ?? '');
     expect(tree.attributes(file).size).toBe(1);
     rmSync(content);
-    symlinkSync('/dev/null', content); // which cannot be synced: who asks for it is told
+    symlinkSync('/dev/null', content); // /dev/null cannot be synced, so a sync reports an error
     await expect(tree.commit(file)).rejects.toMatchObject({ code: 'IO' });
   });
 });

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Ipv4, Mac } from '../../../src/base/addresses.ts';
 import { TagIndex } from '../../../src/tree/tags/tag-index.ts';
-import { fitOf, isHiddenName, order, parseDirective, parseTaggedName, type TagClient } from '../../../src/tree/tags/tags.ts';
+import { rankTag, isHiddenName, tagPrecedence, parseDirective, parseTaggedName, type TagClient } from '../../../src/tree/tags/tags.ts';
 
 const octet = fc.constantFrom(0, 1, 7, 128, 255);
 const address = fc.tuple(fc.constantFrom(10, 192), octet, octet, octet).map((parts) => parts.join('.') as Ipv4);
@@ -54,7 +54,7 @@ function scan(names: readonly string[], wanted: string, who: TagClient): string 
   if (base !== undefined && names.includes(base) && !isHiddenName(base)) return base;
   const versions = names.flatMap((stored) => {
     const tagged = parseTaggedName(stored);
-    const fits = tagged?.plain === wanted ? fitOf(tagged.tag, who) : undefined;
+    const fits = tagged?.plain === wanted ? rankTag(tagged.tag, who) : undefined;
     return fits === undefined ? [] : [{ stored, ...fits }];
   });
   versions.sort((a, b) => a.row - b.row || a.within - b.within || (a.stored < b.stored ? -1 : 1));
@@ -140,6 +140,6 @@ describe('the index of a directory', () => {
   });
 
   it('the order has each row once', () => {
-    expect(new Set(order.map(({ row }) => row)).size).toBe(order.length);
+    expect(new Set(tagPrecedence.map(({ row }) => row)).size).toBe(tagPrecedence.length);
   });
 });

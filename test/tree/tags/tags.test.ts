@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import type { Ipv4, Mac } from '../../../src/base/addresses.ts';
 import { BaseDirectory } from '../../../src/tree/base.ts';
-import { fitOf, parseDirective, parseTaggedName, type TagClient } from '../../../src/tree/tags/tags.ts';
+import { rankTag, parseDirective, parseTaggedName, type TagClient } from '../../../src/tree/tags/tags.ts';
 
 const client: TagClient = {
   address: '10.11.0.7' as Ipv4,
@@ -40,12 +40,12 @@ describe('a tagged name', () => {
   });
 });
 
-test('a machine with several cards gets the version for any of them', () => {
+test('a machine with several NICs gets the version for any of them', () => {
   const directory = new BaseDirectory([{ name: 'f$$MAC=52:54:00:00:00:08$$', id: 3, cookie: 3 }]);
   const both = { ...client, otherMacs: ['52:54:00:00:00:08' as Mac] };
   expect([both, client].map((each) => directory.resolve('f', each)?.id)).toEqual([3, undefined]);
   const { tag } = parseTaggedName('f$$MAC=52:54:00:00:00:08$$') ?? {};
-  expect([both, client].map((each) => tag !== undefined && fitOf(tag, each) !== undefined)).toEqual([true, false]);
+  expect([both, client].map((each) => tag !== undefined && rankTag(tag, each) !== undefined)).toEqual([true, false]);
 });
 
 describe('of several versions a client gets', () => {

@@ -4,35 +4,35 @@
 import { closeSync, constants, existsSync, openSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FarmError, ifGone, sentence } from '../../../base/errors.ts';
-import { readJson, signed, text, whole } from '../../../base/fields.ts';
+import { FarmError, ignoreGone, errorMessage } from '../../../base/errors.ts';
+import { readJson, signed, text, integer } from '../../../base/fields.ts';
 import type { Log } from '../../../base/log.ts';
 import { perlProgram } from '../../../base/perl.ts';
 import { run } from '../../../base/processes.ts';
 import { isJobId, type JobId } from '../../../cluster/job-id.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
-import { optional, shape } from '../../../cluster/messages/shapes.ts';
+import { optional, objectSchema } from '../../../cluster/messages/schema.ts';
 import deputyScript from '../../../helpers/adoption/deputy.pl' with { type: 'text' };
 import framesScript from '../../../helpers/adoption/frames.pl' with { type: 'text' };
 import freezeScript from '../../../helpers/adoption/freeze.sh' with { type: 'text' };
 import injectScript from '../../../helpers/adoption/inject.pl' with { type: 'text' };
 import relayScript from '../../../helpers/adoption/relay.pl' with { type: 'text' };
-import { cgroupOf, dumperOf, holders, type Place, type Places, systemPath } from '../criu/body.ts';
+import { cgroupOf, dumpCgroupOf, holdersCgroupName, type JobSlot, type EnginePaths, systemPath } from '../criu/job-resources.ts';
 import { Cgroup } from '../criu/cgroup.ts';
-import { commonOptions } from '../criu/criu.ts';
-import { criuError } from '../criu/criu-words.ts';
+import { commonCriuOptions } from '../criu/criu.ts';
+import { criuError } from '../criu/criu-log.ts';
 import type { JobEngineService } from '../criu/engine.ts';
-import type { Ends } from '../criu/holder.ts';
-import { forgetRecord } from '../criu/job-record.ts';
-import { type Beginning, launch } from '../criu/launch.ts';
-import { locksOf } from '../criu/look.ts';
-import { forgetSession, mendImages } from '../criu/mending.ts';
-import { passLocks } from '../criu/passing-locks.ts';
-import { statOf, textNow } from '../criu/processes.ts';
+import type { PipeEnds } from '../criu/pipe-holder.ts';
+import { removeJobRecord } from '../criu/job-record.ts';
+import { type InitProgram, launch } from '../criu/launch.ts';
+import { locksOf } from '../criu/inspect.ts';
+import { clearTerminalSession, patchImages } from '../criu/patch-images.ts';
+import { passLocks } from '../criu/lock-handover.ts';
+import { statOf, readTextOrEmpty } from '../criu/processes.ts';
 import { checkSameFiles } from '../criu/same-files.ts';
-import { letSleepOn, sleepersOf } from '../criu/sleepers.ts';
+import { restartSleeps, sleepersOf } from '../criu/sleepers.ts';
 import { deputyOf } from '../home/specification.ts';
-import { replaceFile } from '../job/kept-file.ts';
+import { replaceFile } from '../job/state-file.ts';
 import type { RunningJob } from '../job/types.ts';
 import { type Channel, channelWord } from './channels.ts';
 import { cgroupsTop, holdTree, releaseTree } from './holding.ts';
@@ -47,19 +47,16 @@ export interface AdoptOptions {
   readonly log: Log;
 }
 
-/** Reads the facts by which a program goes on as it was. These are its cgroup, and once it is hurried, its start time and its own nice value. */
-const readOrigin = shape({ origin: text, start: optional(whole), nice: optional(signed) });
+/** Parses the state needed to roll back an adoption: the original cgroup and, once reniced, the start time and original nice value. */
+const readOrigin = objectSchema({ origin: text, start: optional(integer), nice: optional(signed) });
 type Origin = ReturnType<typeof readOrigin>;
 
-/** Files in the directory of a job that is being made: where its program came from, and that the deputy is in place. */
+/** Files in the job directory during adoption: the rollback state, and a marker that the deputy is in place. */
 const [originName, doneName] = ['origin.json', 'adopted'];
-/** Time for which criu or the injection of a killed agent may use no processor time before the next agent ends them, in milliseconds. */
-const helperPatience = 60_000;
+/** How long a killed agent's CRIU or injector may use no CPU before the next agent kills it. */
+const helperIdleTimeoutMs = 60_000;
 
-/**
- * Adopts the process `spec.deputy`, which has begun at `start`, with its descendants; the job runs when this settles. `copied` is called before the process
- * becomes the deputy. Throws `FarmError` `process.immovable`, `job.immovable`, `job.unrestorable`, and the program runs on as it was.
- */
+/** Adopts process `spec.deputy` (start time `start`) and its descendants; resolves once the job runs. Calls `copied` before the process becomes the deputy. Throws `FarmError` `process.immovable`, `job.immovable` or `job.unrestorable`, leaving the program running. */
 export async function adopt(spec: JobSpec, start: number, copied: () => void, options: AdoptOptions): Promise<RunningJob> {
   const { places } = options.engine;
   const pid = spec.deputy;
@@ -68,7 +65,7 @@ export async function adopt(spec: JobSpec, start: number, copied: () => void, op
   let channels: readonly Channel[] = [];
   let nice: number | undefined;
 
-  const copy = async (place: Place, ends: Ends): Promise<number> => {
+  const copy = async (place: JobSlot, ends: PipeEnds): Promise<number> => {
     await makeDeputyFiles(options.deputies, spec);
     writeOrigin(place, { origin });
     const before = sleepersOf(treeOf(pid).flatMap((each) => numbersIn(`/proc/${each}/task`)));
@@ -78,24 +75,24 @@ export async function adopt(spec: JobSpec, start: number, copied: () => void, op
     writeOrigin(place, { origin, start, nice });
     if (nice !== undefined) renice(held.threads(), hurriedNice);
     const images = join(place.directory, 'images');
-    const heir = await passLocks(await locksOf(held.pids(), true), (passing) => places.passLocks(spec.home, passing));
+    const successor = await passLocks(await locksOf(held.pids(), true), (passing) => places.passLocks(spec.home, passing));
     const sleepers = sleepersOf(held.threads(), before);
-    await dump(spec, held, images, channels, helpersOf(places, spec.id)).finally(() => letSleepOn(sleepers));
-    await mendImages(images, sleepers);
-    const first = await restore(places, spec, place, ends, { images, channels, heir });
+    await dump(spec, held, images, channels, helpersOf(places, spec.id)).finally(() => restartSleeps(sleepers));
+    await patchImages(images, sleepers);
+    const first = await restore(places, spec, place, ends, { images, channels, heir: successor });
     const threads = place.cgroup.threads().filter((thread) => thread !== first);
     if (nice !== undefined) renice(threads, nice);
     await rm(images, { recursive: true });
     return first;
   };
-  const replace = async ({ directory, cgroup }: Place): Promise<void> => {
+  const replace = async ({ directory, cgroup }: JobSlot): Promise<void> => {
     copied();
     const deputy = ['/usr/bin/perl', scriptIn(options.deputies), options.deputies, String(nice ?? ''), ...channels.map(channelWord)];
-    const words = ['-e', perlProgram(injectScript), '--', String(pid), origin, join(directory, doneName), channels.map(({ fd }) => fd).join(','), ...deputy];
-    await apart(helpersOf(places, spec.id), 'perl', words).catch((error: unknown) => {
-      throw new FarmError('process.immovable', `no deputy can take its place: ${sentence(error).split('\n').at(-1)?.trim()}`, 'say it again', error);
+    const argv = ['-e', perlProgram(injectScript), '--', String(pid), origin, join(directory, doneName), channels.map(({ fd }) => fd).join(','), ...deputy];
+    await apart(helpersOf(places, spec.id), 'perl', argv).catch((error: unknown) => {
+      throw new FarmError('process.immovable', `no deputy can take its place: ${errorMessage(error).split('\n').at(-1)?.trim()}`, 'try again', error);
     });
-    await cgroup.thaw().catch((error: unknown) => options.log('error', 'adoption.stuck', { job: spec.id, reason: sentence(error) }));
+    await cgroup.thaw().catch((error: unknown) => options.log('error', 'adoption.stuck', { job: spec.id, reason: errorMessage(error) }));
   };
 
   let isAdopted = false;
@@ -109,14 +106,14 @@ export async function adopt(spec: JobSpec, start: number, copied: () => void, op
 }
 
 const heldIn = (origin: string, id: JobId): Cgroup => new Cgroup(join(origin, `farm-adopted-${id}`));
-const helpersOf = (places: Places, id: JobId): Cgroup => dumperOf({ cgroup: cgroupOf(places, id), spec: { id } });
+const helpersOf = (places: EnginePaths, id: JobId): Cgroup => dumpCgroupOf({ cgroup: cgroupOf(places, id), spec: { id } });
 const scriptIn = (deputies: string): string => join(deputies, '..', 'deputy.pl');
 
-const writeOrigin = ({ directory }: Place, origin: Origin): void => replaceFile(join(directory, originName), JSON.stringify(origin));
+const writeOrigin = ({ directory }: JobSlot, origin: Origin): void => replaceFile(join(directory, originName), JSON.stringify(origin));
 
-/** Runs a program in a cgroup that outlives the agent: a process that criu or the injection has half changed would be lost with them. */
+/** Runs a program in a cgroup that outlives the agent. Killing CRIU or the injector midway would destroy its target. */
 async function apart(group: Cgroup, program: string, args: readonly string[]): Promise<void> {
-  await group.make();
+  await group.create();
   await run('sh', ['-c', /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"', group.path, program, ...args], { env: { PATH: systemPath } });
 }
 
@@ -133,38 +130,38 @@ async function makeDeputyFiles(deputies: string, { deputy, uid, gid, id }: JobSp
 async function dump({ deputy }: JobSpec, held: Cgroup, images: string, channels: readonly Channel[], helpers: Cgroup): Promise<void> {
   await mkdir(images, { mode: 0o700 });
   const external = [...new Set(channels.flatMap((each) => each.external ?? []))].flatMap((name) => ['--external', name]);
-  const words = ['-t', String(deputy), '-D', images, '-o', 'criu.log', '--shell-job', '--freeze-cgroup', held.path, '--leave-running', ...external];
-  await apart(helpers, 'criu', ['dump', ...commonOptions, ...words]).catch((error: unknown) => {
-    throw criuError('job.immovable', 'made', `${logIn(images)}\n${sentence(error)}`);
+  const argv = ['-t', String(deputy), '-D', images, '-o', 'criu.log', '--shell-job', '--freeze-cgroup', held.path, '--leave-running', ...external];
+  await apart(helpers, 'criu', ['dump', ...commonCriuOptions, ...argv]).catch((error: unknown) => {
+    throw criuError('job.immovable', 'made', `${logIn(images)}\n${errorMessage(error)}`);
   });
-  if (channels.some(({ isTerminal }) => isTerminal)) await forgetSession(images);
+  if (channels.some(({ isTerminal }) => isTerminal)) await clearTerminalSession(images);
   // criu would give the program a time namespace apart from the job's, and could never save both together. At home the clocks are the same anyway.
   await rm(join(images, 'timens-0.img'), { force: true });
   await rm(join(images, 'criu.log'));
 }
 
-interface Dumped extends Pick<Beginning, 'heir'> {
+interface Dumped extends Pick<InitProgram, 'heir'> {
   readonly images: string;
   readonly channels: readonly Channel[];
 }
 
-/** Starts the job's first process, the relay, which restores the program. Returns the relay's pid; all of the job stands frozen. */
-async function restore(places: Places, spec: JobSpec, place: Place, ends: Ends, { images, channels, heir }: Dumped): Promise<number> {
+/** Starts the relay, the job's first process, which restores the program. Returns the relay's pid with the job frozen. */
+async function restore(places: EnginePaths, spec: JobSpec, place: JobSlot, ends: PipeEnds, { images, channels, heir: successor }: Dumped): Promise<number> {
   await writeFile(join(images, 'standing'), freezeScript, { mode: 0o700 });
   const { path } = place.cgroup;
-  const cgroupFiles = [join(path, 'cgroup.procs'), join(path, 'cgroup.freeze'), join(places.cgroups, holders, 'cgroup.procs')];
+  const cgroupFiles = [join(path, 'cgroup.procs'), join(path, 'cgroup.freeze'), join(places.cgroups, holdersCgroupName, 'cgroup.procs')];
   const fds = [openSync(images, 'r'), ...cgroupFiles.map((file) => openSync(file, constants.O_WRONLY))];
-  const criu = [...commonOptions, '-o', 'criu.log', '-d', '--restore-sibling', '--shell-job', '--auto-dedup'];
-  const words = [
+  const criu = [...commonCriuOptions, '-o', 'criu.log', '-d', '--restore-sibling', '--shell-job', '--auto-dedup'];
+  const argv = [
     ...[spec.deputy, spec.uid, spec.gid, channels.length].map(String),
     ...channels.map((each) => `${channelWord(each)}=${each.inherited}`),
     ...criu,
   ];
   try {
     const main = /* sh */ 'exec perl -e "$FARM_RELAY" -- "$@"';
-    const first = await launch(places, spec, place, ends, { main, words, environment: { FARM_RELAY: perlProgram(framesScript + relayScript) }, fds, heir });
+    const first = await launch(places, spec, place, ends, { main, words: argv, environment: { FARM_RELAY: perlProgram(framesScript + relayScript) }, fds, heir: successor });
     await checkSameFiles(images, place.cgroup.pids());
-    await place.cgroup.take(first);
+    await place.cgroup.addProcess(first);
     return first;
   } catch (error) {
     const log = logIn(images);
@@ -176,17 +173,17 @@ async function restore(places: Places, spec: JobSpec, place: Place, ends: Ends, 
 
 /** Returns criu's log; an empty text if criu did not get so far. */
 function logIn(images: string): string {
-  return textNow(join(images, 'criu.log'));
+  return readTextOrEmpty(join(images, 'criu.log'));
 }
 
-/** Ends an adoption. Either the program's old descendants go, and the deputy's directory shows; or all of them go on where they were. */
+/** On success, kills the original descendants and publishes the deputy's directory. On failure, resumes the original processes. */
 async function finish(id: JobId, { origin, start, nice }: Origin, isAdopted: boolean, { engine, deputies }: AdoptOptions): Promise<void> {
   const held = heldIn(origin, id);
   const made = join(deputies, `new.${deputyOf(id)}`);
   if (isAdopted) {
     await held.kill();
-    // An agent that was killed may have got so far.
-    await rename(made, join(deputies, deputyOf(id))).catch(ifGone);
+    // A killed agent may have renamed it already.
+    await rename(made, join(deputies, deputyOf(id))).catch(ignoreGone);
   } else {
     // An injection that has failed has taken the first process out of `held` already.
     const pid = Number(deputyOf(id));
@@ -205,9 +202,9 @@ export async function settleAdoptions(options: AdoptOptions): Promise<void> {
   for (const id of (await readdir(places.jobs)).filter((name) => isJobId(name) && existsSync(join(places.jobs, name, originName)))) {
     const directory = join(places.jobs, id);
     const origin = readJson(await readFile(join(directory, originName), 'utf8'), readOrigin);
-    if (!(await helpersOf(places, id).whenEmptyOrIdle(helperPatience))) await helpersOf(places, id).kill();
+    if (!(await helpersOf(places, id).whenEmptyOrIdle(helperIdleTimeoutMs))) await helpersOf(places, id).kill();
     const isAdopted = existsSync(join(directory, doneName));
-    if (!isAdopted) await forgetRecord(directory); // the engine removes a copy that has no record
+    if (!isAdopted) await removeJobRecord(directory); // the engine removes a copy that has no record
     await finish(id, origin, isAdopted, options);
     options.log('info', 'adoption.settled', { job: id, adopted: isAdopted });
   }

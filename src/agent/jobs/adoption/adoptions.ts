@@ -2,19 +2,19 @@
 // The balancer and /hpc see these processes as if they were jobs; one is adopted when it is to move. docs/jobs/adoption.md
 
 import { join } from 'node:path';
-import { FarmError, sentence } from '../../../base/errors.ts';
+import { FarmError, errorMessage } from '../../../base/errors.ts';
 import type { Job } from '../../../cluster/balancing/job.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
-import type { Obstacle } from '../../../cluster/messages/jobs.ts';
-import { firstLuggage, noWishes } from '../../../cluster/messages/luggage.ts';
+import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
+import { initialJobMetadata, defaultJobOptions } from '../../../cluster/messages/job-metadata.ts';
 import { mosrunNames } from '../../../cluster/mosrun-names.ts';
 import type { HpcJob } from '../../hpc/job-files.ts';
-import type { Adopting } from '../../settings/openmosix-config.ts';
-import { statOf, textNow } from '../criu/processes.ts';
+import type { AdoptMode } from '../../settings/openmosix-config.ts';
+import { statOf, readTextOrEmpty } from '../criu/processes.ts';
 import { callerOf } from '../home/deputy.ts';
 import type { HomeTable } from '../home/home-table.ts';
 import type { HomeFacts } from '../home/specification.ts';
-import { jobIdOf, specOf } from '../home/specification.ts';
+import { jobIdOf, buildJobSpec } from '../home/specification.ts';
 import type { Hosting } from '../job/hosting.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import { type AdoptOptions, adopt } from './adopt.ts';
@@ -24,19 +24,19 @@ import { agentProcess, type PlainProcess, readTree, uidOf } from './plain-proces
 import { isInJob, memoryOf, originOf, refusalsOf } from './refusals.ts';
 import { checkTree, checkUntouched } from './survey.ts';
 
-/** Pause between two looks at all processes, and time for which a process has to compute, in milliseconds. */
-const [lookEvery, steadyLeast] = [2000, 3000];
-/** Age at which a process is looked at again, in milliseconds. One `cat` in /hpc asks a dozen times. */
+/** Interval between process scans, and minimum CPU-bound time, in milliseconds. */
+const [pollIntervalMs, steadyLeast] = [2000, 3000];
+/** Cache lifetime of a process snapshot, in milliseconds. One `cat` in /hpc causes a dozen queries. */
 const lookAge = { balancer: 30_000, hpc: 2000 };
 /** Shortest and longest pause after a failed adoption, in milliseconds. The pause doubles with each failure. */
 const [retryFirst, retryMax] = [30_000, 3_600_000];
-/** Most words of a command line that go into the job's description; they are for people only. */
-const wordsMax = 100;
+/** Limit on the arguments in the job description, which are only for display. */
+const maxArgs = 100;
 /** Memory that has to be free: the copy, with a part for criu's images, and criu itself. */
-const roomFor = (bytes: number): number => 1.25 * bytes + 32 * 2 ** 20;
+const memoryNeededFor = (bytes: number): number => 1.25 * bytes + 32 * 2 ** 20;
 
 export interface AdoptionsOptions extends AdoptOptions {
-  readonly which: Exclude<Adopting, 'off'>;
+  readonly which: Exclude<AdoptMode, 'off'>;
   readonly hosting: Pick<Hosting, 'take'>;
   readonly table: HomeTable;
   readonly facts: () => HomeFacts;
@@ -45,7 +45,7 @@ export interface AdoptionsOptions extends AdoptOptions {
 }
 
 export interface Adoptions {
-  /** Looks at the processes if that is due, and returns those that may move as the balancer's rules see jobs. `isBusy`: plain processes use the processors. */
+  /** Rescans if due and returns the migratable processes as balancer jobs. `isBusy`: plain processes are using CPU. */
   candidates(isBusy: boolean): readonly Job[];
   /** Adopts a process; settles with the job's id when the job is the balancer's. Throws `FarmError`, and remembers the reason. */
   adopt(pid: number): Promise<JobId>;
@@ -56,11 +56,11 @@ export interface Adoptions {
   close(): Promise<void>;
 }
 
-/** The memory of one process. */
+/** State tracked per process. */
 interface Known {
   readonly start: number;
   adopting: Promise<JobId> | undefined;
-  failure: Obstacle | undefined;
+  failure: MigrationBlocker | undefined;
   failures: number;
   restUntil: number;
   look: Look | undefined;
@@ -71,7 +71,7 @@ interface Look {
   readonly at: number;
   readonly first: PlainProcess;
   readonly memory: number;
-  readonly obstacles: readonly Obstacle[];
+  readonly obstacles: readonly MigrationBlocker[];
 }
 
 export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsOptions): Adoptions {
@@ -92,21 +92,21 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
     return fresh;
   }
 
-  function obstaclesOf(tree: readonly PlainProcess[]): readonly Obstacle[] {
+  function findBlockers(tree: readonly PlainProcess[]): readonly MigrationBlocker[] {
     if (process.arch !== 'x64') return [{ code: 'machine', message: `programs are not adopted on ${process.arch}`, remedy: 'start it with mosrun' }];
-    const needed = roomFor(memoryOf(tree));
+    const needed = memoryNeededFor(memoryOf(tree));
     const message = `a copy of it needs ${Math.ceil(needed / 2 ** 20)} MiB for a moment, more than this node has free`;
     return [...refusalsOf(tree, agentProcess()), ...(needed > options.free() ? [{ code: 'memory', message, remedy: 'start it with mosrun' }] : [])];
   }
 
   const isMeant = (process: PlainProcess): boolean => options.which === 'all' || originOf(process) === 'session';
 
-  /** Returns a look at a process that is at most `age` milliseconds old; undefined if the process has ended. */
+  /** Returns a snapshot at most `age` milliseconds old, or undefined if the process has exited. */
   function lookAt(pid: number, one: Known, age: number): Look | undefined {
     if (one.look !== undefined && now() - one.look.at < age) return one.look;
     const tree = readTree(pid);
     const [first] = tree;
-    one.look = first && { first, memory: memoryOf(tree), obstacles: one.adopting === undefined ? obstaclesOf(tree) : [], at: now() };
+    one.look = first && { first, memory: memoryOf(tree), obstacles: one.adopting === undefined ? findBlockers(tree) : [], at: now() };
     return one.look;
   }
 
@@ -114,13 +114,13 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
 
   function candidates(isBusy: boolean): readonly Job[] {
     if (!isBusy) computing = new Map();
-    else if (now() - lookedAt >= lookEvery) {
+    else if (now() - lookedAt >= pollIntervalMs) {
       const before = computing;
       computing = new Map([...readCounters(before)].map(([pid, counters]) => [pid, computed(before.get(pid), counters, now() - lookedAt)]));
       lookedAt = now();
     }
     const busy = [...computing].flatMap(([pid, counters]) => (counters.steady < steadyLeast ? [] : [{ pid, ...counters, one: knownOf({ pid, ...counters }) }]));
-    // A look reads dozens of files, so a round has only the most overdue one, and no second one at a job. An adoption looks again in any case.
+    // A snapshot reads dozens of files, so refresh only the oldest per round and skip known jobs. Adoption rechecks anyway.
     const [due] = busy
       .filter(({ one }) => one.look === undefined || !isInJob(one.look.first))
       .sort((first, second) => (first.one.look?.at ?? -1) - (second.one.look?.at ?? -1));
@@ -130,7 +130,7 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
       if (look === undefined || !isMeant(look.first) || look.obstacles.length > 0) return [];
       const { memory } = look;
       if (one.adopting === undefined && now() < one.restUntil) return [];
-      // The first move stands twice, once for the adoption. So half of the processor time counts for whether it pays.
+      // Adoption adds a second freeze to the first migration, so count only half the CPU time as benefit.
       const past = { used: used / 2, since: Number.NEGATIVE_INFINITY, moves: 0, left: [], dirtyRate: 0, traffic: { node: self, ratio: 0 } };
       const cantMove = one.adopting === undefined ? [] : ['it is being adopted'];
       return [{ id: jobIdOf(self, { pid, start }), home: self, cpu, memory, ...past, locked: locks.has(pid), cantMove, allowed: undefined, recalled: false }];
@@ -138,23 +138,23 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
   }
 
   async function adoptNow(pid: number, one: Known): Promise<JobId> {
-    if (isClosed) throw new FarmError('process.immovable', 'the agent ends', 'say it again in some seconds');
+    if (isClosed) throw new FarmError('process.immovable', 'the agent is shutting down', 'try again in a few seconds');
     const began = now();
-    const [obstacle] = obstaclesOf(readTree(pid));
-    if (obstacle !== undefined) throw new FarmError('process.immovable', obstacle.message, obstacle.remedy);
+    const [blocker] = findBlockers(readTree(pid));
+    if (blocker !== undefined) throw new FarmError('process.immovable', blocker.message, blocker.remedy);
     const tree = checkTree(pid, one.start);
     await checkUntouched(tree);
-    const wishes = { ...noWishes, locked: locks.has(pid) };
+    const jobOptions = { ...defaultJobOptions, locked: locks.has(pid) };
     const caller = await callerOf(pid, true);
-    const described = specOf({ id: jobIdOf(self, caller), caller, streams: 'separate' }, { args: caller.args.slice(0, wordsMax) }, options.facts());
+    const described = buildJobSpec({ id: jobIdOf(self, caller), caller, streams: 'separate' }, { args: caller.args.slice(0, maxArgs) }, options.facts());
     const spec = { ...described, environment: [], adopted: true };
-    // The job is entered before the process becomes the deputy, which no agent would take in otherwise.
-    const job = await adopt(spec, one.start, () => options.table.enter(spec, wishes, self), options).catch((error: unknown) => {
+    // Register the job first, or no agent would accept its deputy.
+    const job = await adopt(spec, one.start, () => options.table.enter(spec, jobOptions, self), options).catch((error: unknown) => {
       options.table.remove(spec.id);
       throw error;
     });
     log('info', 'adoption.done', { job: spec.id, user: spec.uid, processes: tree.length, ms: Math.round(now() - began) });
-    options.hosting.take(job, undefined, { ...firstLuggage(wishes), used: tree[0].ticks * 10, cpu: Math.max(1, computing.get(pid)?.cpu ?? 0) });
+    options.hosting.take(job, undefined, { ...initialJobMetadata(jobOptions), used: tree[0].ticks * 10, cpu: Math.max(1, computing.get(pid)?.cpu ?? 0) });
     computing = without(pid);
     return spec.id;
   }
@@ -169,7 +169,7 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
       .then(() => adoptNow(pid, one))
       .catch((error: unknown) => {
         const remedy = (error instanceof FarmError ? error.hint : undefined) ?? 'see journalctl -u farm-agent';
-        one.failure = { code: 'adoption', message: sentence(error), remedy };
+        one.failure = { code: 'adoption', message: errorMessage(error), remedy };
         one.restUntil = now() + Math.min(retryMax, retryFirst * 2 ** one.failures++);
         log('info', 'adoption.failed', { pid, reason: one.failure.message });
         throw error;
@@ -185,11 +185,11 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
   function holdsOf(first: PlainProcess, one: Known): readonly string[] {
     const { steady = 0, isBound = false } = computing.get(first.pid) ?? {};
     const rest = one.restUntil - now();
-    if (!isMeant(first)) return ['a service has started it, and this node adopts the programs of people only (adopt: users)'];
+    if (!isMeant(first)) return ['it was started by a service, and this node adopts only user programs (adopt: users)'];
     if (one.adopting !== undefined) return ['it is being adopted'];
     if (rest > 0) return [`its adoption has failed; tried again in ${Math.ceil(rest / 1000)} s`];
     if (isBound) return ['it reads and writes so much that it would be slower elsewhere'];
-    return steady < steadyLeast ? [`it has not been computing for ${steadyLeast / 1000} s; looked at every ${lookEvery / 1000} s`] : [];
+    return steady < steadyLeast ? [`it has not been computing for ${steadyLeast / 1000} s; looked at every ${pollIntervalMs / 1000} s`] : [];
   }
 
   return {
@@ -198,12 +198,12 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
     describe(pid) {
       const stat = statOf(pid);
       // A mosrun becomes a job in a moment.
-      if (stat === undefined || mosrunNames.includes(textNow(`/proc/${pid}/comm`).trim())) return undefined;
+      if (stat === undefined || mosrunNames.includes(readTextOrEmpty(`/proc/${pid}/comm`).trim())) return undefined;
       const one = knownOf(stat);
       const look = lookAt(pid, one, lookAge.hpc);
       if (look === undefined) return undefined;
       const { first, memory, obstacles: seen } = look;
-      const obstacles = seen.length === 0 && one.failure !== undefined ? [one.failure] : seen;
+      const blockers = seen.length === 0 && one.failure !== undefined ? [one.failure] : seen;
       return {
         pid,
         uid: uidOf(first),
@@ -217,7 +217,7 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
         cpu: computing.get(pid)?.cpu ?? 0,
         memory,
         used: stat.ticks * 10,
-        obstacles,
+        obstacles: blockers,
         isPlain: true,
         holds: seen.length > 0 ? [] : holdsOf(first, one),
         asked: one.adopting !== undefined ? 'moving' : one.failure === undefined ? '' : `failed: ${one.failure.message}`,

@@ -14,10 +14,7 @@ export interface Surveyed extends Descriptor {
   readonly others: readonly (Descriptor & { readonly isShared: boolean })[];
 }
 
-/**
- * `w`: the deputy writes what the program writes. `r`: the deputy reads while the program waits to read. `a`: the deputy reads ahead, because nobody else reads
- * there. `p`: the program keeps the file itself, and the deputy sets the position for the parent, who goes on behind it.
- */
+/** `w`: the deputy forwards writes. `r`: it reads while the program is blocked reading. `a`: it reads ahead, as the only reader. `p`: the program keeps the file, and the deputy updates the offset for the parent. */
 type ChannelKind = 'w' | 'r' | 'a' | 'p';
 
 export interface Channel {
@@ -25,7 +22,7 @@ export interface Channel {
   /** The descriptor that the deputy keeps. */
   readonly fd: number;
   readonly isTerminal: boolean;
-  /** Name under which criu leaves the file out of its images, if it has to be told; `inherited`: name under which it takes another one in its place. */
+  /** The name for CRIU's `--external`, if needed. `inherited` is the name for `--inherit-fd`. */
   readonly external: string | undefined;
   readonly inherited: string;
 }
@@ -106,7 +103,7 @@ function ofFile(one: Surveyed, same: readonly Surveyed[], keptOf: Kept, waiting:
   return [{ kind, fd: keptOf(same), isTerminal: false, external, inherited: external.slice(1) }];
 }
 
-/** A file that is open for reading and writing is taken for what its number says: GNU parallel gives such files as output. */
+/** For a read-write file, infers the direction from the descriptor number. GNU parallel passes such files as output. */
 function directionOf(descriptor: Descriptor): 'r' | 'w' | undefined {
   if (accessOf(descriptor) <= writeOnly) return accessOf(descriptor) === readOnly ? 'r' : 'w';
   return (['r', 'w', 'w'] as const)[descriptor.fd];

@@ -1,14 +1,14 @@
-// Finds the plain processes that have been computing for some seconds: only for those can a move pay. proc_pid_stat(5), proc_pid_io(5), sched-stats.rst.
+// Finds plain processes that have been CPU-bound for some seconds and so may be worth migrating. See proc_pid_stat(5), proc_pid_io(5), sched-stats.rst.
 import { systemCode } from '../../../base/errors.ts';
-import { parseProcessStat, textNow } from '../criu/processes.ts';
+import { parseProcessStat, readTextOrEmpty } from '../criu/processes.ts';
 import { numbersIn } from './plain-process.ts';
 
 /** The counters of a process at one moment. Times are in milliseconds. */
 export interface Counters {
   readonly start: number;
-  /** Processor time of all its threads. */
+  /** CPU time of all threads. */
   readonly used: number;
-  /** Time in which its first thread had or wanted a processor. */
+  /** Time the main thread was running or runnable. */
   readonly wanted: number;
   /** Bytes that it has read and written, and its calls for that. */
   readonly bytes: number;
@@ -16,7 +16,7 @@ export interface Counters {
 }
 
 export interface Computing extends Counters {
-  /** Processors that the process wants. */
+  /** Demand in CPUs. */
   readonly cpu: number;
   /** Milliseconds for which it has computed without a pause, and with little input and output. */
   readonly steady: number;
@@ -26,16 +26,16 @@ export interface Computing extends Counters {
 
 /** Milliseconds of a clock tick in /proc (USER_HZ). */
 const tick = 10;
-/** Part of a processor that a process has to want. */
+/** Minimum demand, in CPUs, to count as busy. */
 const busyLeast = 0.5;
-/** Most input and output for each second of processor time. The way through the deputy costs a tenth of that second. */
+/** Maximum I/O per CPU second. Relaying this much through the deputy costs 0.1 s. */
 const boundFrom = { bytes: 2_000_000, calls: 2000 };
 
-/** Returns the counters of all processes that have used the processor since `before`; the others keep theirs. */
+/** Returns the counters of all processes, rereading only those that used CPU since `before`. */
 export function readCounters(before: ReadonlyMap<number, Counters>): ReadonlyMap<number, Counters> {
   const all = new Map<number, Counters>();
   for (const pid of numbersIn('/proc')) {
-    const text = textNow(`/proc/${pid}/stat`);
+    const text = readTextOrEmpty(`/proc/${pid}/stat`);
     if (text === '') continue;
     const { start, ticks } = parseProcessStat(text);
     const old = before.get(pid);
@@ -46,15 +46,15 @@ export function readCounters(before: ReadonlyMap<number, Counters>): ReadonlyMap
 
 function moreOf(pid: number, ticks: number): Omit<Counters, 'start' | 'used'> {
   if (ticks === 0) return { wanted: 0, bytes: 0, calls: 0 };
-  const [ran = 0, waited = 0] = textNow(`/proc/${pid}/schedstat`).split(' ').map(Number);
+  const [ran = 0, waited = 0] = readTextOrEmpty(`/proc/${pid}/schedstat`).split(' ').map(Number);
   const [read = 0, written = 0, reads = 0, writes = 0] = (inputAndOutput(pid).match(/\d+/g) ?? []).map(Number);
   return { wanted: (ran + waited) / 1e6, bytes: read + written, calls: reads + writes };
 }
 
-/** Returns an empty text for a process that a security module hides even from root: one such process must not keep all others here. */
+/** Returns '' if a security module hides the process even from root, so that the scan can continue. */
 function inputAndOutput(pid: number): string {
   try {
-    return textNow(`/proc/${pid}/io`);
+    return readTextOrEmpty(`/proc/${pid}/io`);
   } catch (error) {
     if (systemCode(error) === 'EACCES') return '';
     throw error;

@@ -1,12 +1,11 @@
-// Freezes a plain process with its descendants, and lets them go on. Their parent and their terminal notice nothing.
-// They stand in a cgroup below their own, so that the service manager never sees their session without processes.
+// Freezes and resumes a process tree, invisibly to its parent and terminal. Uses a child cgroup so that the service manager never sees an empty session.
 import { readFileSync } from 'node:fs';
 import { FarmError } from '../../../base/errors.ts';
 import type { Cgroup } from '../criu/cgroup.ts';
 import { statOf } from '../criu/processes.ts';
 import { treeOf } from './plain-process.ts';
 
-/** Rounds in which children may turn up that were born just before their parent was taken. */
+/** Limit on retries to catch children forked just before their parent was frozen. */
 const roundsMax = 20;
 
 /** Returns the place at which cgroup2 is mounted. Throws `FarmError` `job.cgroup`. */
@@ -18,13 +17,13 @@ export function cgroupsTop(): string {
 
 /** Puts a process and all its descendants into `held`, and freezes them. Throws `FarmError` `process.immovable`, and what `Cgroup.freeze` throws. */
 export async function holdTree(pid: number, held: Cgroup): Promise<void> {
-  await held.make();
+  await held.create();
   const outside = (): readonly number[] => {
     const inside = held.pids();
     return treeOf(pid).filter((each) => !inside.includes(each) && ![undefined, 'Z'].includes(statOf(each)?.state));
   };
   for (let round = 0; round < roundsMax; round += 1) {
-    for (const each of outside()) await held.take(each);
+    for (const each of outside()) await held.addProcess(each);
     await held.freeze();
     if (outside().length === 0) return;
   }
@@ -34,5 +33,5 @@ export async function holdTree(pid: number, held: Cgroup): Promise<void> {
 /** Puts all processes of `held` back into `origin`, where they run on. */
 export async function releaseTree(held: Cgroup, origin: Cgroup): Promise<void> {
   // A process that is still in `held` may start another one there, unless it is frozen.
-  for (let left = held.pids(); left.length > 0; left = held.pids()) for (const pid of left) await origin.take(pid);
+  for (let left = held.pids(); left.length > 0; left = held.pids()) for (const pid of left) await origin.addProcess(pid);
 }

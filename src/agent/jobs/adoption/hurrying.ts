@@ -1,12 +1,11 @@
-// Lets a program that is being adopted go before its neighbours, by its nice value: setpriority(2).
-// The program does a part of criu's work itself, and then starts the deputy. Among forty busy programs of one session it would get a fortieth of the processor.
+// Raises a program's priority during adoption (setpriority(2)). The program itself runs part of CRIU's work and starts the deputy; among forty busy programs it would get 1/40 of the CPU.
 import { setPriority } from 'node:os';
 import { statOf } from '../criu/processes.ts';
 
 /** The nice value of a program during its adoption. None of its own code runs meanwhile. */
 export const hurriedNice = -20;
 
-/** Returns the nice value that all these threads have. Undefined if they differ: such a program is not hurried, because its copy could not get each back. */
+/** Returns the threads' common nice value, or undefined if they differ and so could not be restored in the copy. */
 export function commonNice(threads: readonly number[]): number | undefined {
   const [nice, ...others] = new Set(threads.map((thread) => statOf(thread)?.nice));
   return others.length === 0 ? nice : undefined;
@@ -17,7 +16,7 @@ export function renice(threads: readonly number[], nice: number): void {
     try {
       setPriority(thread, nice);
     } catch (error) {
-      // The thread has ended, or this agent may not hurry anybody, as in a container.
+      // The thread has exited, or the agent may not raise priorities, as in a container.
       if (!/\b(?:ESRCH|EACCES)\b/.test(String(error))) throw error;
     }
   }

@@ -4,7 +4,7 @@
 import { readdirSync, readlinkSync } from 'node:fs';
 import { FarmError, systemCode } from '../../../base/errors.ts';
 import { type FileLock, parseLocks } from '../criu/file-locks.ts';
-import { type ProcessStat, parseProcessStat, textNow } from '../criu/processes.ts';
+import { type ProcessStat, parseProcessStat, readTextOrEmpty } from '../criu/processes.ts';
 
 /** An open descriptor: proc_pid_fd(5), proc_pid_fdinfo(5). */
 export interface Descriptor {
@@ -38,7 +38,7 @@ const noLogin = '4294967295';
 
 /** Returns undefined if the process has ended. */
 function readPlain(pid: number): PlainProcess | undefined {
-  const text = (name: string): string => textNow(`/proc/${pid}/${name}`);
+  const text = (name: string): string => readTextOrEmpty(`/proc/${pid}/${name}`);
   const stat = text('stat');
   const lines = text('status').split('\n');
   if (stat === '' || lines.length === 1) return undefined;
@@ -49,14 +49,14 @@ function readPlain(pid: number): PlainProcess | undefined {
     cgroup: cgroupOfProcess(pid),
     hasLogin: !['', noLogin].includes(text('loginuid')),
     limits: text('limits'),
-    walls: [...wallLinks.map((name) => linkOf(`/proc/${pid}/${name}`)), ifThere(() => text('attr/current')) ?? ''],
+    walls: [...wallLinks.map((name) => linkOf(`/proc/${pid}/${name}`)), ifExists(() => text('attr/current')) ?? ''],
     descriptors: linksOf(pid).flatMap(({ fd, link }) => describe(pid, fd, link) ?? []),
   };
 }
 
 let agent: PlainProcess | undefined;
 
-/** Returns the agent's own process, as it was when it was first asked for: its walls never change, and it has too many descriptors to be read often. */
+/** Returns the agent's own process. Cached, because its namespaces never change and it has many descriptors. */
 export function agentProcess(): PlainProcess {
   agent ??= readPlain(process.pid);
   if (agent === undefined) throw new FarmError('process.unknown', 'the agent cannot read its own process', 'mount /proc');
@@ -64,7 +64,7 @@ export function agentProcess(): PlainProcess {
 }
 
 function cgroupOfProcess(pid: number): string {
-  return /^0::(.*)$/m.exec(textNow(`/proc/${pid}/cgroup`))?.[1] ?? '';
+  return /^0::(.*)$/m.exec(readTextOrEmpty(`/proc/${pid}/cgroup`))?.[1] ?? '';
 }
 
 /** Returns the process and its living descendants, parents first; nothing if the process has ended. */
@@ -79,13 +79,13 @@ export function treeOf(pid: number): readonly number[] {
 }
 
 export function childrenOf(pid: number): readonly number[] {
-  const words = numbersIn(`/proc/${pid}/task`).flatMap((thread) => textNow(`/proc/${pid}/task/${thread}/children`).split(' '));
-  return words.filter((word) => word.trim() !== '').map(Number);
+  const fields = numbersIn(`/proc/${pid}/task`).flatMap((thread) => readTextOrEmpty(`/proc/${pid}/task/${thread}/children`).split(' '));
+  return fields.filter((word) => word.trim() !== '').map(Number);
 }
 
 /** Returns the entries of a directory of /proc that are numbers: processes, threads or descriptors. */
 export function numbersIn(directory: string): readonly number[] {
-  return (ifThere(() => readdirSync(directory)) ?? []).filter((name) => /^\d+$/.test(name)).map(Number);
+  return (ifExists(() => readdirSync(directory)) ?? []).filter((name) => /^\d+$/.test(name)).map(Number);
 }
 
 export function linksOf(pid: number): readonly { readonly fd: number; readonly link: string }[] {
@@ -94,18 +94,18 @@ export function linksOf(pid: number): readonly { readonly fd: number; readonly l
 
 /** Returns undefined if the descriptor was closed meanwhile. */
 export function describe(pid: number, fd: number, link: string): Descriptor | undefined {
-  const info = textNow(`/proc/${pid}/fdinfo/${fd}`);
+  const info = readTextOrEmpty(`/proc/${pid}/fdinfo/${fd}`);
   const field = (name: string): string => new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(info)?.[1] ?? '0';
   if (info === '' || link === '') return undefined;
   return { pid, fd, link, flags: Number.parseInt(field('flags'), 8), mount: Number(field('mnt_id')), inode: field('ino'), locks: parseLocks(info) };
 }
 
 function linkOf(path: string): string {
-  return ifThere(() => readlinkSync(path)) ?? '';
+  return ifExists(() => readlinkSync(path)) ?? '';
 }
 
 /** Returns undefined if the process has ended, or if the kernel does not have or does not show what was asked for. */
-function ifThere<Value>(read: () => Value): Value | undefined {
+function ifExists<Value>(read: () => Value): Value | undefined {
   try {
     return read();
   } catch (error) {

@@ -1,23 +1,20 @@
 // Finds the reasons for which a plain process is not adopted. Pure. docs/jobs/adoption.md
 
-import type { Obstacle } from '../../../cluster/messages/jobs.ts';
+import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import { isBoundAtHome } from '../criu/file-locks.ts';
-import { obstaclesOf } from '../criu/obstacles.ts';
+import { findMigrationBlockers } from '../criu/blockers.ts';
 import { parseMemory } from '../criu/processes.ts';
 import { readLimits } from '../home/caller.ts';
 import type { Descriptor, PlainProcess } from './plain-process.ts';
 
-/** Services whose processes are a person's: those that take logins. */
+/** Login services, whose processes belong to users. */
 const logins = /\/(?:(?:serial-|console-|container-)?getty|sshd?|dropbear|lightdm|[gsx]dm3?|sddm|lxdm|greetd|xrdp(?:-sesman)?)(?:@[^/]*)?\.service$/;
 /** Places of a desktop's own programs below the service manager of a user: systemd.special(7). */
 const desktop = /\/user@\d+\.service\/(?:init\.scope|session\.slice|background\.slice)/;
 /** Processes that farm or a queue has placed. */
 const placed = /\/(?:farm-jobs|farm-agent\.service|farm-adopted-[\d-]+|[^/]*slurm[^/]*)(?:\/|$)/;
 
-/**
- * `session`: a program that a person has started. `service`: a program that a service has started, as cron does. `system`: a daemon, a part of a desktop, or a
- * process that somebody else looks after.
- */
+/** `session`: started by a user. `service`: started by a service such as cron. `system`: a daemon, desktop component or otherwise managed process. */
 export type Origin = 'session' | 'service' | 'system';
 
 export function originOf({ cgroup, hasLogin, parent, pid }: Pick<PlainProcess, 'cgroup' | 'hasLogin' | 'parent' | 'pid'>): Origin {
@@ -36,8 +33,8 @@ const deputyNeeds: Readonly<Record<string, number>> = { as: 64 * 2 ** 20, data: 
 
 const underMosrun = 'start it with mosrun, or let it run here';
 
-/** Returns the reasons that need no waiting to be seen. `tree`: the process and its descendants. `agent`: the agent's own process. */
-export function refusalsOf(tree: readonly PlainProcess[], agent: PlainProcess): readonly Obstacle[] {
+/** Returns the blockers that can be detected synchronously. `tree`: the process and its descendants. `agent`: the agent's process. */
+export function refusalsOf(tree: readonly PlainProcess[], agent: PlainProcess): readonly MigrationBlocker[] {
   const [first] = tree;
   if (first === undefined) return [{ code: 'ended', message: 'it has ended', remedy: 'mps ax lists the processes' }];
   if (originOf(first) === 'system')
@@ -49,7 +46,7 @@ export function refusalsOf(tree: readonly PlainProcess[], agent: PlainProcess): 
 }
 
 /** Returns the reasons that hold for jobs too. `maps`: files that the first process has in its memory. */
-function ofEveryJob(tree: readonly PlainProcess[], maps: readonly string[]): readonly Obstacle[] {
+function ofEveryJob(tree: readonly PlainProcess[], maps: readonly string[]): readonly MigrationBlocker[] {
   const processes = tree.map(({ pid, name, policy, status, descriptors }) => ({
     pid,
     name,
@@ -61,17 +58,17 @@ function ofEveryJob(tree: readonly PlainProcess[], maps: readonly string[]): rea
     namespaces: [],
     files: descriptors.filter((each) => !isTerminal(each) && each.fd > 2).map(({ link }) => ({ path: link })),
   }));
-  return obstaclesOf({ processes, sockets: new Map(), namespaces: [] });
+  return findMigrationBlockers({ processes, sockets: new Map(), namespaces: [] });
 }
 
-function ofProcess(process: PlainProcess, first: PlainProcess, agent: PlainProcess): readonly Obstacle[] {
+function ofProcess(process: PlainProcess, first: PlainProcess, agent: PlainProcess): readonly MigrationBlocker[] {
   const { status, state, walls, group, cgroup, session, pid, foreground } = process;
-  const found: Obstacle[] = [];
+  const found: MigrationBlocker[] = [];
   const refuse = (code: string, what: string, remedy = underMosrun) => found.push({ code, message: `${who(process)} ${what}`, remedy });
   const isMixed = (name: string): boolean => new Set(status.get(name)?.split(/\s+/)).size > 1;
   const isWalled = (name: string): boolean => Number(status.get(name) ?? 0) > Number(agent.status.get(name) ?? 0);
-  if (state === 'T') refuse('stopped', 'is stopped', `let it go on: bg, or kill -CONT ${pid}`);
-  if (isMixed('Uid') || isMixed('Gid') || status.get('Uid') !== first.status.get('Uid')) refuse('rights', 'runs with the rights of another user');
+  if (state === 'T') refuse('stopped', 'is stopped', `resume it: bg, or kill -CONT ${pid}`);
+  if (isMixed('Uid') || isMixed('Gid') || status.get('Uid') !== first.status.get('Uid')) refuse('rights', 'runs with the privileges of another user');
   if (walls.some((wall, index) => wall !== agent.walls[index]) || isWalled('Seccomp') || isWalled('NoNewPrivs'))
     refuse('sandbox', 'runs in a container or a sandbox', 'start it outside of that');
   if ((pid === session && foreground > 0) || group !== first.group || cgroup !== first.cgroup)
@@ -81,9 +78,9 @@ function ofProcess(process: PlainProcess, first: PlainProcess, agent: PlainProce
   return found;
 }
 
-function ofDescriptor(process: PlainProcess, descriptor: Descriptor): readonly Obstacle[] {
+function ofDescriptor(process: PlainProcess, descriptor: Descriptor): readonly MigrationBlocker[] {
   const { link, locks, fd } = descriptor;
-  const refuse = (code: string, what: string): readonly Obstacle[] => [{ code, message: `${who(process)} ${what}`, remedy: underMosrun }];
+  const refuse = (code: string, what: string): readonly MigrationBlocker[] => [{ code, message: `${who(process)} ${what}`, remedy: underMosrun }];
   if (link.startsWith('socket:')) return refuse('socket', 'has a socket');
   if (locks.some((lock) => isBoundAtHome(lock, link))) return refuse('lock', `holds a lock on ${link}, which cannot be handed over to another node`);
   if (/^anon_inode:\[?(?:inotify|fanotify|pidfd)|^pidfd:/.test(link)) return refuse('watcher', 'watches files or processes of this node');
@@ -95,12 +92,12 @@ function ofDescriptor(process: PlainProcess, descriptor: Descriptor): readonly O
 }
 
 /** Returns the reasons in a process' memory. `maps`, `words`: the texts of proc_pid_maps(5), and of its arguments, variables and directory. */
-export function memoryRefusals(process: PlainProcess, maps: string, words: string): readonly Obstacle[] {
+export function memoryRefusals(process: PlainProcess, maps: string, words: string): readonly MigrationBlocker[] {
   const mapped = [...maps.matchAll(/^\S+ (\S+) \S+ \S+ \d+ +(\/.*)$/gm)].map(([, rights = '', path = '']) => ({ rights, path }));
   const shared = mapped.find(({ rights, path }) => rights.endsWith('s') && (rights[1] === 'w' || /^\/(?:dev\/|memfd:|SYSV)/.test(path)));
-  const refuse = (code: string, what: string): readonly Obstacle[] => [{ code, message: `${who(process)} ${what}`, remedy: underMosrun }];
+  const refuse = (code: string, what: string): readonly MigrationBlocker[] => [{ code, message: `${who(process)} ${what}`, remedy: underMosrun }];
   if (shared !== undefined) return refuse('shared-memory', `may share memory with other programs (${shared.path})`);
-  if (words.includes('/dev/shm')) return refuse('local-file', 'was told of /dev/shm, of which a job has its own');
+  if (words.includes('/dev/shm')) return refuse('local-file', 'refers to /dev/shm, which is private in a job');
   return ofEveryJob([{ ...process, descriptors: [] }], [...new Set(mapped.map(({ path }) => path))]);
 }
 

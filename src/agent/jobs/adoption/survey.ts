@@ -1,5 +1,4 @@
-// Finds out which other processes have a part in the descriptors and the memory of a plain process.
-// Unlike plain-process.ts, these questions may wait for a server, even for this agent's own: none is asked synchronously.
+// Finds other processes that share a plain process's descriptors or memory. All queries are asynchronous, since they may block on a file server, even this agent's own.
 import type { BigIntStats } from 'node:fs';
 import { readFile, readlink, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -9,7 +8,7 @@ import { perlProgram } from '../../../base/perl.ts';
 import { run } from '../../../base/processes.ts';
 import sameFileScript from '../../../helpers/adoption/same-file.pl' with { type: 'text' };
 import type { Cgroup } from '../criu/cgroup.ts';
-import { statOf, textNow } from '../criu/processes.ts';
+import { statOf, readTextOrEmpty } from '../criu/processes.ts';
 import { type Channel, channelsOf, type Surveyed } from './channels.ts';
 import { agentProcess, childrenOf, type Descriptor, describe, linksOf, numbersIn, type PlainProcess, readTree } from './plain-process.ts';
 import { isTerminal, memoryRefusals, refusalsOf } from './refusals.ts';
@@ -17,10 +16,7 @@ import { isTerminal, memoryRefusals, refusalsOf } from './refusals.ts';
 /** Most descriptors of a tree that are compared, each with all others of its file. */
 const descriptorsMax = 1000;
 
-/**
- * Returns the tree of the process that began at `start`, if nothing that /proc shows at once speaks against its adoption. `frozen`: the cgroup in which the tree
- * stands, below its own. Throws `FarmError` `process.immovable`, `process.changed`.
- */
+/** Returns the tree of the process with start time `start`, if the synchronous checks allow adoption. `frozen`: the child cgroup holding the tree. Throws `FarmError` `process.immovable` or `process.changed`. */
 export function checkTree(pid: number, start: number, frozen?: Cgroup): readonly [PlainProcess, ...PlainProcess[]] {
   const asBefore = (each: PlainProcess): PlainProcess => (frozen === undefined ? each : { ...each, cgroup: dirname(each.cgroup) });
   const [first, ...rest] = readTree(pid).map(asBefore);
@@ -30,7 +26,7 @@ export function checkTree(pid: number, start: number, frozen?: Cgroup): readonly
   return [first, ...rest];
 }
 
-/** Surveys a tree while it runs, so that one that cannot be adopted is not even frozen. A tree that changes meanwhile is surveyed when it stands. */
+/** Surveys a running tree, to avoid freezing one that cannot be adopted. Concurrent changes are left to the survey after the freeze. */
 export async function checkUntouched(tree: readonly PlainProcess[]): Promise<void> {
   await survey(tree).catch((error: unknown) => {
     if (!(error instanceof FarmError && error.code === 'process.changed')) throw error;
@@ -54,7 +50,7 @@ export async function survey(tree: readonly PlainProcess[]): Promise<readonly Ch
 }
 
 function ended(): FarmError {
-  return new FarmError('process.changed', 'a process of it has just ended, or has closed a file', 'say it again');
+  return new FarmError('process.changed', 'a process of it has just ended, or has closed a file', 'try again');
 }
 
 async function checkMemory(process: PlainProcess): Promise<void> {
@@ -107,7 +103,7 @@ const waitCalls = ['61', '247'];
 function waitingAncestors(parent: number): ReadonlySet<number> {
   const found = new Set<number>();
   const waits = (pid: number): boolean =>
-    numbersIn(`/proc/${pid}/task`).length === 1 && childrenOf(pid).length === 1 && waitCalls.includes(textNow(`/proc/${pid}/syscall`).split(' ')[0] ?? '');
+    numbersIn(`/proc/${pid}/task`).length === 1 && childrenOf(pid).length === 1 && waitCalls.includes(readTextOrEmpty(`/proc/${pid}/syscall`).split(' ')[0] ?? '');
   for (let pid = parent; pid > 1 && waits(pid); pid = statOf(pid)?.parent ?? 0) found.add(pid);
   return found;
 }

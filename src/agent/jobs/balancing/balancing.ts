@@ -1,42 +1,42 @@
 // Moves jobs between this node and others: each second it decides at most one move. docs/jobs/balancing.md.
 // Each round also measures the jobs here, and repeats messages that may have been lost.
 
-import { decide } from '../../../cluster/balancing/balance.ts';
+import { decideMigration } from '../../../cluster/balancing/balance.ts';
 import { decisionText } from '../../../cluster/balancing/decision-text.ts';
-import { admit, expected } from '../../../cluster/balancing/job-admission.ts';
-import type { MoveRates } from '../../../cluster/balancing/move-time.ts';
-import { ratesAfter, ratesFirst, ratesNow } from '../../../cluster/balancing/move-time.ts';
+import { admit, projectedMachine } from '../../../cluster/balancing/job-admission.ts';
+import type { MoveRates } from '../../../cluster/balancing/migration-time.ts';
+import { updateRates, initialRates, decayRates } from '../../../cluster/balancing/migration-time.ts';
 import type { NodeView } from '../../../cluster/balancing/node-view.ts';
-import type { MoveReason, UnderWay } from '../../../cluster/balancing/situation.ts';
+import type { MoveReason, PendingMigrations } from '../../../cluster/balancing/situation.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
-import type { Hosted } from '../job/hosted.ts';
-import { lookAtObstacles, ruleJob } from '../job/hosted.ts';
+import type { HostedJob } from '../job/hosted.ts';
+import { refreshBlockers, toBalancerJob } from '../job/hosted.ts';
 import type { Hosting } from '../job/hosting.ts';
 import type { ThisNode } from '../job/this-node.ts';
-import { rounds } from '../job/this-node.ts';
-import { type DriverOptions, MigrationDriver } from '../moves/driver.ts';
-import { jobMeter } from './measuring.ts';
-import type { MachineNow, Scene } from './own.ts';
-import { contention, ownersPart, ownOf } from './own.ts';
-import { placer } from './place.ts';
-import type { PlainProcesses } from './plain-moves.ts';
-import { plainMoves } from './plain-moves.ts';
-import { takeRequests } from './requested-moves.ts';
-import { homesToTell } from './telling.ts';
+import { runPeriodically } from '../job/this-node.ts';
+import { type DriverOptions, MigrationDriver } from '../migration/driver.ts';
+import { jobMeter } from './job-meter.ts';
+import type { MachineSnapshot, BalancerInputs } from './local-node.ts';
+import { contention, nextBackgroundLoad, describeLocalNode } from './local-node.ts';
+import { createJobPlacer } from './placement.ts';
+import type { PlainProcesses } from './plain-migrations.ts';
+import { createPlainProcessBalancer } from './plain-migrations.ts';
+import { serveMigrationRequests } from './requested-migrations.ts';
+import { createStatusReporter } from './status-reports.ts';
 
-/** Time after a move in which the work of criu and this agent is not taken for the owner's, in milliseconds. */
-const settling = 4000;
-/** Processors from which a job of the person at this node counts as working. All jobs together then keep their weight, and only the guests among them give way. */
-const workingLeast = 0.1;
+/** After a migration, background load is not sampled for this long, to exclude CRIU's and the agent's work. */
+const settleTimeMs = 4000;
+/** Demand at which a local user's job counts as active. The jobs' parent cgroup then keeps its weight and only guests are deprioritized. */
+const minActiveCpus = 0.1;
 
 export interface BalancerOptions extends Pick<DriverOptions, 'incarnation' | 'fault'> {
-  readonly machine: () => MachineNow;
+  readonly machine: () => MachineSnapshot;
   readonly views: () => readonly NodeView[];
-  /** Returns how long calls to the files of each home have taken so far, in milliseconds. */
+  /** Returns the cumulative NFS call time per home node, in milliseconds. */
   readonly callTimes: () => ReadonlyMap<number, number>;
-  /** Returns true while somebody sits at this node. */
+  /** Returns true while a user sits at this node. */
   readonly isSeated: () => boolean;
-  /** The plain processes that may be adopted; absent if none may. */
+  /** Adoption candidates; absent if adoption is off. */
   readonly plain?: PlainProcesses | undefined;
 }
 
@@ -46,36 +46,36 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
   const { self, now } = node;
   const { jobs } = hosting;
   const background = { value: 0, quietUntil: 0 };
-  let learned = { rates: ratesFirst, at: 0 };
-  let thinks = 'nothing yet';
-  let ended = false;
+  let learned = { rates: initialRates, at: 0 };
+  let lastDecision = 'nothing yet';
+  let isClosed = false;
   let wasSeated = false;
 
-  const rates = (): MoveRates => ratesNow(learned.rates, now() - learned.at);
-  const scene: Scene = {
-    own: () => ownOf(self, options.machine(), background.value, rates()),
-    jobs: () => [...jobs.values()].map((hosted) => ruleJob(hosted, now())),
+  const rates = (): MoveRates => decayRates(learned.rates, now() - learned.at);
+  const inputs: BalancerInputs = {
+    own: () => describeLocalNode(self, options.machine(), background.value, rates()),
+    jobs: () => [...jobs.values()].map((hosted) => toBalancerJob(hosted, now())),
     views: options.views,
     underWay: () => driver.underWay(),
   };
   const driver: MigrationDriver = new MigrationDriver(node, hosting, {
     incarnation: options.incarnation,
     fault: options.fault,
-    verdict: (from, offered) => (ended ? 'late' : admit(scene.own(), scene.jobs(), scene.underWay(), from, offered)),
+    verdict: (from, offered) => (isClosed ? 'late' : admit(inputs.own(), inputs.jobs(), inputs.underWay(), from, offered)),
     onMoved({ plain, total }) {
-      learned = { rates: ratesAfter(rates(), { bytes: plain, total }), at: now() };
+      learned = { rates: updateRates(rates(), { bytes: plain, total }), at: now() };
     },
   });
   const measureJobs = jobMeter(node, jobs, options.callTimes);
-  const tellHomes = homesToTell(node, jobs, (id) => driver.holds(id) === 'runs');
-  const requested = takeRequests(node, hosting, scene, offer);
-  const plain = options.plain && plainMoves(node, options.plain, scene, adopted);
-  const underWay = (): UnderWay => (plain ?? scene).underWay();
+  const reportToHomes = createStatusReporter(node, jobs, (id) => driver.holds(id) === 'runs');
+  const requested = serveMigrationRequests(node, hosting, inputs, offer);
+  const plain = options.plain && createPlainProcessBalancer(node, options.plain, inputs, adopted);
+  const underWay = (): PendingMigrations => (plain ?? inputs).underWay();
   const isMoving = (): boolean => underWay().leaving.length + underWay().arriving.length > 0;
 
   hosting.onChange(() => {
-    background.quietUntil = now() + settling;
-    void tellHomes(thinks);
+    background.quietUntil = now() + settleTimeMs;
+    void reportToHomes(lastDecision);
   });
 
   async function round(): Promise<void> {
@@ -83,38 +83,38 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     await driver.round();
     await requested.obey();
     await balance();
-    giveWay();
-    await tellHomes(thinks);
+    deprioritizeGuests();
+    await reportToHomes(lastDecision);
   }
 
   async function sample(): Promise<void> {
     const machine = options.machine();
-    const had = await measureJobs(contention(machine));
-    if (isMoving()) background.quietUntil = now() + settling;
-    if (had !== undefined && now() >= background.quietUntil) background.value = ownersPart(background.value, machine, had);
+    const jobUsage = await measureJobs(contention(machine));
+    if (isMoving()) background.quietUntil = now() + settleTimeMs;
+    if (jobUsage !== undefined && now() >= background.quietUntil) background.value = nextBackgroundLoad(background.value, machine, jobUsage);
   }
 
   async function balance(): Promise<void> {
-    const free = scene.jobs().map((job) => (jobs.get(job.id)?.request ? { ...job, cantMove: ['somebody has said where it is to go'] } : job));
-    const decision = decide(scene.own(), free, scene.views(), underWay(), now());
-    thinks = decisionText(decision);
-    // Jobs go first: they need no adoption.
+    const free = inputs.jobs().map((job) => (jobs.get(job.id)?.request ? { ...job, cantMove: ['a user has requested its migration'] } : job));
+    const decision = decideMigration(inputs.own(), free, inputs.views(), underWay(), now());
+    lastDecision = decisionText(decision);
+    // Prefer jobs, which need no adoption.
     if (decision.kind === 'move') await offerIfFree(decision.job, decision.to, decision.reason);
-    else if (!ended) thinks = plain?.round() ?? thinks;
+    else if (!isClosed) lastDecision = plain?.round() ?? lastDecision;
   }
 
   async function offerIfFree(id: JobId, to: number, reason: MoveReason): Promise<void> {
     const hosted = jobs.get(id);
     if (hosted === undefined || hosted.goingTo !== undefined) return;
-    if ((await lookAtObstacles(hosted, now())).length === 0 && hosted.request === undefined) offer(hosted, to, reason);
+    if ((await refreshBlockers(hosted, now())).length === 0 && hosted.request === undefined) offer(hosted, to, reason);
   }
 
-  function offer(hosted: Hosted, to: number, reason: MoveReason): boolean {
-    if (ended) return false;
+  function offer(hosted: HostedJob, to: number, reason: MoveReason): boolean {
+    if (isClosed) return false;
     hosted.job.giveWay(false);
-    const { id, home, cpu, memory, traffic } = ruleJob(hosted, now());
-    const source = expected(scene.own(), scene.jobs(), scene.underWay());
-    return driver.offer(to, { job: { id, home, cpu, memory, traffic }, source, reason, nodes: scene.views().length + 1 });
+    const { id, home, cpu, memory, traffic } = toBalancerJob(hosted, now());
+    const source = projectedMachine(inputs.own(), inputs.jobs(), inputs.underWay());
+    return driver.offer(to, { job: { id, home, cpu, memory, traffic }, source, reason, nodes: inputs.views().length + 1 });
   }
 
   function adopted(id: JobId, to: number, cpu: number): Promise<void> {
@@ -122,31 +122,31 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     return offerIfFree(id, to, 'cost');
   }
 
-  /** Lets the person at this node go before the guests that have not left yet, or cannot. A guest that leaves keeps its speed, or its move would crawl. */
-  function giveWay(): void {
+  /** Gives the local user priority over guests. Departing guests are exempt, or their migration would crawl. */
+  function deprioritizeGuests(): void {
     const isSeated = options.isSeated();
     if (isSeated || wasSeated) {
       const staying = hosting.guests().filter(({ goingTo, checkpoint }) => goingTo === undefined && !checkpoint.isBusy);
       const isCriuAtWork = isMoving() || [...jobs.values()].some(({ checkpoint }) => checkpoint.isBusy);
-      const isOwnAtWork = [...jobs.values()].some(({ job, cpu }) => job.spec.home === self && cpu >= workingLeast);
+      const isOwnAtWork = [...jobs.values()].some(({ job, cpu }) => job.spec.home === self && cpu >= minActiveCpus);
       hosting.engine.giveWay?.(isSeated && staying.length > 0 && !isCriuAtWork && !isOwnAtWork);
       for (const { job } of staying) job.giveWay(isSeated);
     }
     wasSeated = isSeated;
   }
 
-  rounds(node, 1000, round, (reason) => node.log('error', 'move.round', { reason }));
+  runPeriodically(node, 1000, round, (reason) => node.log('error', 'move.round', { reason }));
 
   return {
-    place: placer(node, scene),
+    place: createJobPlacer(node, inputs),
     send: requested.send,
-    /** Returns the last decision, in words. */
-    thinks: (): string => thinks,
-    /** Counts the jobs that are on their way here. */
-    arriving: (): number => scene.underWay().arriving.length,
-    /** Begins and accepts no more moves, and withdraws those that can still be withdrawn. */
+    /** Describes the last decision. */
+    thinks: (): string => lastDecision,
+    /** Counts incoming migrations. */
+    arriving: (): number => inputs.underWay().arriving.length,
+    /** Stops starting and accepting migrations, and cancels those that still can be. */
     async close(): Promise<void> {
-      ended = true;
+      isClosed = true;
       await driver.withdraw();
     },
   };

@@ -1,14 +1,11 @@
-// Measures how long guests wait for the files of their homes, from proc_pid_mountstats(5).
-// The kernel's NFS client counts the calls for each root that is mounted for jobs.
+// Measures how long guests wait for NFS calls to their home nodes, from the per-mount counters of proc_pid_mountstats(5).
 import { dirname } from 'node:path';
 import { nodeNumber } from '../../mfs/node-relay.ts';
 
-/** Index of the number that says how many milliseconds an operation's calls have taken, from the first try to the answer (net/sunrpc/stats.c). */
+/** Column of an operation's total milliseconds from first attempt to reply (net/sunrpc/stats.c). */
 const executeColumn = 7;
 
-/**
- * Returns the milliseconds that calls to each home have taken since its mount was made. `directory`: where the roots are mounted, each by its home's number.
- */
+/** Returns the cumulative call time per home node in milliseconds. `directory` holds the root mounts, named by node number. */
 export function parseCallTimes(mountstats: string, directory: string): ReadonlyMap<number, number> {
   const times = new Map<number, number>();
   for (const mount of mountstats.split(/^device /m)) {
@@ -23,17 +20,14 @@ export function parseCallTimes(mountstats: string, directory: string): ReadonlyM
   return times;
 }
 
-/**
- * Returns a function that tells for how much of the time since its last call guests have waited for each home: 0.5 is half of the time. The waits of several
- * guests are added up, so the number can be above 1.
- */
-export function callMeter(look: () => ReadonlyMap<number, number>): (elapsed: number) => ReadonlyMap<number, number> {
-  let before = look();
+/** Returns a function giving the fraction of time that guests waited for each home node since its last call. Waits are summed, so it can exceed 1. */
+export function callMeter(readCallTimes: () => ReadonlyMap<number, number>): (elapsed: number) => ReadonlyMap<number, number> {
+  let before = readCallTimes();
   return (elapsed) => {
-    const now = look();
+    const now = readCallTimes();
     const parts = [...now].flatMap(([home, time]): [number, number][] => {
       const since = time - (before.get(home) ?? 0);
-      // A mount that was made anew counts from 0.
+      // A remount resets the counters.
       return elapsed > 0 && since >= 0 ? [[home, since / elapsed]] : [];
     });
     before = now;

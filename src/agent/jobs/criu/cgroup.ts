@@ -1,25 +1,23 @@
-// Freezes, counts and kills the processes in a job's cgroup: Documentation/admin-guide/cgroup-v2.rst.
-// The cgroup is not inside of the agent's own, so that it outlives the agent. Its files are read synchronously, at a tenth of the cost: the kernel answers
-// without waiting for anybody.
+// Freezes, measures and kills a job's cgroup (Documentation/admin-guide/cgroup-v2.rst). It is outside the agent's cgroup so that it outlives the agent. Reads never block, so they are synchronous, at a tenth of the cost.
 
 import { watch } from 'node:fs';
 import { mkdir, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { FarmError, ifGone, systemCode, unlessGone } from '../../../base/errors.ts';
-import { equal, setPrecedence, setWeight } from '../../machine/precedence.ts';
+import { FarmError, ignoreGone, systemCode, unlessGone } from '../../../base/errors.ts';
+import { normalNice, setSessionNice, setWeight } from '../../machine/cpu-priority.ts';
 import { parseCpuTime } from '../../machine/proc.ts';
-import { type Share, shareOf } from '../../machine/share.ts';
-import { parseProcessStat, textNow } from './processes.ts';
+import { type CgroupCpuUsage, readCgroupCpuUsage } from '../../machine/cpu-usage.ts';
+import { parseProcessStat, readTextOrEmpty } from './processes.ts';
 
-/** Time for the processes to freeze, in milliseconds. A process that waits for a disk or a dead server freezes only when it gets its answer. */
-const freezePatience = 10_000;
+/** A process blocked on a disk or dead server freezes only when the I/O completes. */
+const freezeTimeoutMs = 10_000;
 
-/** Pause in which a child of vfork(2) can reach its execve(2), in milliseconds; doubled each time. */
-const execPause = { first: 5, most: 320 } as const;
+/** Time for a vfork(2) child to reach execve(2); doubles on each retry. */
+const execDelayMs = { first: 5, most: 320 } as const;
 
-/** Pause between two looks at cgroup.events, in milliseconds. The kernel reports changes by inotify; these looks cost next to nothing and miss no change. */
-const lookEvery = 1000;
+/** Polling cgroup.events is a cheap fallback for inotify. */
+const eventsPollMs = 1000;
 
 export interface CgroupEvents {
   readonly populated: boolean;
@@ -44,7 +42,7 @@ export class Cgroup {
     this.path = path;
   }
 
-  async make(): Promise<void> {
+  async create(): Promise<void> {
     await mkdir(this.path, { recursive: true });
   }
 
@@ -53,7 +51,7 @@ export class Cgroup {
     return parseCgroupEvents(this.read('cgroup.events'));
   }
 
-  /** Returns the ids of all processes in the cgroup, as this node's kernel counts; none if the cgroup is gone. */
+  /** Returns the host pids of all processes; empty if the cgroup is gone. */
   pids(): readonly number[] {
     return parsePids(this.read('cgroup.procs'));
   }
@@ -63,44 +61,40 @@ export class Cgroup {
   }
 
   /** Moves a process into this cgroup, unless it has ended. */
-  async take(pid: number): Promise<void> {
+  async addProcess(pid: number): Promise<void> {
     await this.write('cgroup.procs', String(pid)).catch((error: unknown) => {
       if (systemCode(error) !== 'ESRCH') throw error;
     });
   }
 
-  /** Processor time that the cgroup has used, in milliseconds. */
+  /** Returns the CPU time used, in milliseconds. */
   cpuTime(): number {
     return parseCpuTime(this.read('cpu.stat'));
   }
 
-  share(): Share {
-    return shareOf(this.path);
+  share(): CgroupCpuUsage {
+    return readCgroupCpuUsage(this.path);
   }
 
-  /**
-   * Freezes the cgroup, and settles when ptrace(2) can stop every process, too. It cannot stop a process that is in vfork(2), as a shell or a posix_spawn(3) is
-   * until its child has called execve(2): the kernel takes such a parent for frozen, but nobody can stop it while its child stands. Throws FarmError
-   * `job.immovable`, and the processes run on.
-   */
+  /** Freezes the cgroup such that ptrace(2) can stop every process. A parent in vfork(2) (a shell, posix_spawn(3)) counts as frozen but cannot be stopped until its child calls execve(2), so this retries. On failure, thaws and throws FarmError `job.immovable`. */
   async freeze(): Promise<void> {
-    const patience = AbortSignal.timeout(freezePatience);
-    for (let pause: number = execPause.first; ; pause = Math.min(pause * 2, execPause.most)) {
-      await this.stopAll(patience);
+    const timeout = AbortSignal.timeout(freezeTimeoutMs);
+    for (let pause: number = execDelayMs.first; ; pause = Math.min(pause * 2, execDelayMs.most)) {
+      await this.stopAll(timeout);
       if (!this.hasVforked()) return;
       await this.release();
-      if (patience.aborted) throw new FarmError('job.immovable', 'a process of the job waits for its child of vfork(2)', 'try again when the child runs');
+      if (timeout.aborted) throw new FarmError('job.immovable', 'a process of the job waits for its child of vfork(2)', 'try again when the child runs');
       await delay(pause);
     }
   }
 
-  private async stopAll(patience: AbortSignal): Promise<void> {
+  private async stopAll(timeout: AbortSignal): Promise<void> {
     await this.write('cgroup.freeze', '1');
-    const frozen = await this.until(({ frozen, populated }) => frozen || !populated, patience);
+    const frozen = await this.until(({ frozen, populated }) => frozen || !populated, timeout);
     if (frozen?.frozen === true) return;
     await this.thaw();
     if (frozen?.populated === false) throw new FarmError('job.gone', 'the job has ended');
-    throw new FarmError('job.immovable', 'a process of the job waits for a disk or a server and cannot be stopped', 'try again when it has its answer');
+    throw new FarmError('job.immovable', 'a process of the job waits for a disk or a server and cannot be stopped', 'try again when the I/O has completed');
   }
 
   /**
@@ -108,44 +102,43 @@ export class Cgroup {
    * wait_for_vfork_done).
    */
   private hasVforked(): boolean {
-    return this.threads().some((thread) => parseProcessStat(textNow(`/proc/${thread}/stat`)).state === 'D');
+    return this.threads().some((thread) => parseProcessStat(readTextOrEmpty(`/proc/${thread}/stat`)).state === 'D');
   }
 
-  /** Lets the processes run on, without precedence: an agent that gave them precedence may have been killed since. */
+  /** Also resets the priority, which a killed agent may have left raised. */
   async thaw(): Promise<void> {
-    this.precede(equal);
+    this.setPriority(normalNice);
     await this.release();
   }
 
   private async release(): Promise<void> {
-    await this.write('cgroup.freeze', '0').catch(ifGone);
+    await this.write('cgroup.freeze', '0').catch(ignoreGone);
   }
 
-  /** Sets the nice value of the cgroup, and of the sessions that its processes are in, -20 to 19 (machine/precedence.ts). */
-  precede(nice: number): void {
-    setPrecedence(this.pids(), nice);
+  /** Sets the nice value of the cgroup, and of the sessions that its processes are in, -20 to 19 (machine/cpu-priority.ts). */
+  setPriority(nice: number): void {
+    setSessionNice(this.pids(), nice);
     setWeight(this.path, nice);
   }
 
-  /** Sends SIGKILL to all processes, frozen or not; settles when they are gone. */
+  /** Sends SIGKILL to all processes, even frozen ones, and waits for them to exit. */
   async kill(): Promise<void> {
     if (!this.events().populated) return;
-    await this.write('cgroup.kill', '1').catch(ifGone);
+    await this.write('cgroup.kill', '1').catch(ignoreGone);
     await this.whenEmpty();
   }
 
-  /** Settles when no process is left. */
   async whenEmpty(): Promise<void> {
     await this.until(({ populated }) => !populated);
   }
 
-  /** Settles with true when no process is left, or with false when the processes have used no processor time for `patience` milliseconds. */
-  async whenEmptyOrIdle(patience: number): Promise<boolean> {
-    for (let had = Number.NaN; ; ) {
-      if ((await this.until(({ populated }) => !populated, AbortSignal.timeout(patience))) !== undefined) return true;
+  /** Resolves to true once empty, or false after `timeout` milliseconds without CPU use. */
+  async whenEmptyOrIdle(timeout: number): Promise<boolean> {
+    for (let previous = Number.NaN; ; ) {
+      if ((await this.until(({ populated }) => !populated, AbortSignal.timeout(timeout))) !== undefined) return true;
       const used = this.cpuTime();
-      if (used === had) return false;
-      had = used;
+      if (used === previous) return false;
+      previous = used;
     }
   }
 
@@ -168,7 +161,7 @@ export class Cgroup {
     let changed = (): void => {};
     const first = this.events();
     if (test(first)) return first;
-    // After an error of the watcher the regular looks find every change, only later.
+    // If the watcher fails, polling still catches every change.
     const watcher = unlessGone(() => watch(join(this.path, 'cgroup.events'), () => changed()).on('error', () => {}));
     try {
       while (signal?.aborted !== true) {
@@ -178,7 +171,7 @@ export class Cgroup {
         const events = this.events();
         if (test(events)) return events;
         const pause = new AbortController();
-        await Promise.race([change, delay(lookEvery, undefined, { signal: pause.signal }).catch(() => {})]);
+        await Promise.race([change, delay(eventsPollMs, undefined, { signal: pause.signal }).catch(() => {})]);
         pause.abort();
       }
       return undefined;
@@ -187,9 +180,9 @@ export class Cgroup {
     }
   }
 
-  /** Returns an empty text if the cgroup is gone, as that of a job that has just ended. */
+  /** Returns '' if the cgroup is gone. */
   private read(name: string): string {
-    return textNow(join(this.path, name));
+    return readTextOrEmpty(join(this.path, name));
   }
 
   private async write(name: string, value: string): Promise<void> {

@@ -1,34 +1,34 @@
-// Makes the dumps of one job: rounds of pages while the job runs on, and a last or whole dump of the frozen job.
+// Dumps a job: pre-copy rounds while it runs, then a final or full dump while it is frozen.
 
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { equal, hurried } from '../../machine/precedence.ts';
-import type { Round, TakePages } from '../job/types.ts';
+import { normalNice, boostedNice } from '../../machine/cpu-priority.ts';
+import type { PreCopyRound, PageStreamHandler } from '../job/types.ts';
 import { type Dumper, type DumpOptions, startDumper } from './criu.ts';
-import { parseDumpStatistics } from './criu-words.ts';
-import type { Body, Passport } from './job-record.ts';
-import { mendImages } from './mending.ts';
+import { parseDumpStatistics } from './criu-log.ts';
+import type { JobResources, DumpMetadata } from './job-record.ts';
+import { patchImages } from './patch-images.ts';
 import type { Sleeper } from './sleepers.ts';
-import { writtenSince } from './soft-dirty.ts';
+import { dirtyBytesOf } from './soft-dirty.ts';
 
 const pageBytes = 4096;
 
-export const passportName = 'passport.json';
+export const dumpMetadataName = 'passport.json';
 
-/** Freezes the job and calls `dump`, which leaves images in `directory` that are ready to be restored. criu waits already, so the job stands only briefly. */
-type Saving<Value> = (dump: (sleepers: readonly Sleeper[], locks?: Pick<Passport, 'heir' | 'hasLocks'>) => Promise<void>, directory: string) => Promise<Value>;
+/** Freezes the job and calls `dump`, which writes restorable images to `directory`. The dumper is already waiting, to keep the freeze short. */
+type FreezeAndDump<Value> = (dump: (sleepers: readonly Sleeper[], locks?: Pick<DumpMetadata, 'heir' | 'hasLocks'>) => Promise<void>, directory: string) => Promise<Value>;
 
 export class Dumps {
-  private readonly body: Body;
-  /** Number of finished rounds of pre-copy, on which the next round builds. */
+  private readonly body: JobResources;
+  /** Completed pre-copy rounds. */
   private rounds = 0;
 
-  constructor(body: Body) {
+  constructor(body: JobResources) {
     this.body = body;
   }
 
-  /** Makes a round of pre-copy. */
-  async copy(pages: TakePages): Promise<Round> {
+  /** Runs one pre-copy round. */
+  async preDump(pages: PageStreamHandler): Promise<PreCopyRound> {
     const options = await this.nextRound(pages);
     try {
       await this.withDumper('pre-dump', options, (dumper) => dumper.dump());
@@ -37,20 +37,20 @@ export class Dumps {
       throw error;
     }
     this.rounds += 1;
-    const written = await Promise.all(this.body.cgroup.pids().map(writtenSince));
+    const written = await Promise.all(this.body.cgroup.pids().map(dirtyBytesOf));
     const { pagesWritten } = parseDumpStatistics(await readFile(join(options.directory, 'stats-dump')));
     return { sent: pagesWritten * pageBytes, written: written.reduce((sum, each) => sum + each, 0) };
   }
 
-  /** Makes the dump that follows the rounds. */
-  async last<Value>(pages: TakePages, saving: Saving<Value>): Promise<Value> {
-    return this.frozen(await this.nextRound(pages), saving);
+  /** Dumps incrementally on top of the pre-copy rounds. */
+  async finalDump<Value>(pages: PageStreamHandler, freezeAndDump: FreezeAndDump<Value>): Promise<Value> {
+    return this.dumpFrozen(await this.nextRound(pages), freezeAndDump);
   }
 
-  /** Makes a dump with all pages in `directory`. */
-  async whole<Value>(directory: string, saving: Saving<Value>): Promise<Value> {
+  /** Dumps everything, including pages, into `directory`. */
+  async fullDump<Value>(directory: string, freezeAndDump: FreezeAndDump<Value>): Promise<Value> {
     await mkdir(directory, { recursive: true, mode: 0o700 });
-    return this.frozen({ directory, previous: undefined, pages: undefined }, saving);
+    return this.dumpFrozen({ directory, previous: undefined, pages: undefined }, freezeAndDump);
   }
 
   async forgetRounds(): Promise<void> {
@@ -58,19 +58,19 @@ export class Dumps {
     await rm(join(this.body.directory, 'rounds'), { recursive: true, force: true });
   }
 
-  private frozen<Value>(options: DumpOptions, saving: Saving<Value>): Promise<Value> {
+  private dumpFrozen<Value>(options: DumpOptions, freezeAndDump: FreezeAndDump<Value>): Promise<Value> {
     const { directory } = options;
     const { cgroup, pipes, cpuTime } = this.body;
     return this.withDumper('dump', options, (dumper) =>
-      saving(async (sleepers, locks) => {
+      freezeAndDump(async (sleepers, locks) => {
         await dumper.dump();
-        await mendImages(directory, sleepers);
-        await writeFile(join(directory, passportName), JSON.stringify({ pipes, cpuTime: cpuTime + cgroup.cpuTime(), ...locks } satisfies Passport));
+        await patchImages(directory, sleepers);
+        await writeFile(join(directory, dumpMetadataName), JSON.stringify({ pipes, cpuTime: cpuTime + cgroup.cpuTime(), ...locks } satisfies DumpMetadata));
       }, directory),
     );
   }
 
-  private async nextRound(pages: TakePages): Promise<DumpOptions> {
+  private async nextRound(pages: PageStreamHandler): Promise<DumpOptions> {
     const directory = join(this.body.directory, 'rounds', String(this.rounds + 1));
     await rm(directory, { recursive: true, force: true });
     await mkdir(directory, { recursive: true, mode: 0o700 });
@@ -80,11 +80,11 @@ export class Dumps {
   private async withDumper<Value>(kind: 'pre-dump' | 'dump', options: DumpOptions, act: (dumper: Dumper) => Promise<Value>): Promise<Value> {
     const dumper = await startDumper(kind, this.body, options);
     try {
-      // Each process does a part of criu's work itself, and only when it gets the processor.
-      this.body.cgroup.precede(hurried);
+      // CRIU's parasite code runs inside the job's processes, so they need CPU time.
+      this.body.cgroup.setPriority(boostedNice);
       return await act(dumper);
     } finally {
-      this.body.cgroup.precede(equal);
+      this.body.cgroup.setPriority(normalNice);
       await dumper.end();
     }
   }

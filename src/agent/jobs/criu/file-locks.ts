@@ -1,4 +1,4 @@
-// Reads which file locks a process holds, and sorts them by the way in which they get to another node. proc_pid_fdinfo(5)
+// Reads a process's file locks from proc_pid_fdinfo(5) and classifies how they can migrate.
 
 import { readFileSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
@@ -15,13 +15,13 @@ export interface FileLock {
   readonly start: bigint;
 }
 
-/** A lock, with the descriptor that has it. `root`: the address of the root, if the job's home keeps the lock. */
+/** A lock and its descriptor. `root`: the root mount's address, if the home node's lock manager holds the lock. */
 export interface HeldLock extends FileLock {
   readonly pid: number;
   readonly fd: number;
   readonly path: string;
   readonly root: string | undefined;
-  /** The lock cannot be handed over without a moment in which another program could take it. */
+  /** The lock cannot be transferred atomically. */
   readonly isBound: boolean;
 }
 
@@ -30,12 +30,12 @@ export function parseLocks(fdinfo: string): readonly FileLock[] {
   return lines.map(([, call = '', kind, file = '0', start = '0']) => ({ call, exclusive: kind === 'WRITE', file: BigInt(file), start: BigInt(start) }));
 }
 
-/** Returns true for a lock that a process cannot hand over if it has taken it at home. Away from home, a job has the /usr and the /mfs of its node. */
+/** Returns true if a lock taken on the home node cannot be transferred. A remote job uses its host's /usr and /mfs. */
 export function isBoundAtHome({ call, exclusive }: FileLock, path: string): boolean {
   return call === 'LEASE' || (exclusive && call !== 'FLOCK') || /^\/(?:usr|mfs)\//.test(path);
 }
 
-/** Returns the locks of a process that programs of its home have to see. `files`: the descriptors of the process. */
+/** Returns the locks that must be visible on the home node. `files`: the process's descriptors. */
 export async function locksOfProcess(pid: number, files: readonly Pick<HeldLock, 'fd' | 'path'>[], isAtHome: boolean): Promise<readonly HeldLock[]> {
   const found = files.flatMap(({ fd, path }) => {
     const fdinfo = path.startsWith('/') && !path.startsWith('/dev/') ? (unlessGone(() => readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'latin1')) ?? '') : '';
@@ -49,9 +49,9 @@ export async function locksOfProcess(pid: number, files: readonly Pick<HeldLock,
     const { call, exclusive, fd, path } = lock;
     const root = rootAddressIn(mounts.find(({ id }) => id === mount)?.options ?? '');
     if (root === undefined && !isAtHome) continue;
-    // criu closes a file that it has mapped, which frees the process' locks of fcntl(2) on it.
+    // CRIU closes a file after mapping it, which releases the process's fcntl(2) locks on it.
     const isDropped = call === 'POSIX' && maps.includes(` ${path}\n`);
-    // NFS locks only regular files at its server, and there flock(2) and fcntl(2) keep each other out.
+    // NFS sends only regular files' locks to the server, where flock(2) and fcntl(2) locks conflict.
     const isMixed = exclusive && found.some((other) => other.path === path && other.call !== call);
     const staysHome = root === undefined && (isBoundAtHome(lock, path) || isMixed || !(await stat(`/proc/${pid}/fd/${fd}`)).isFile());
     locks.push({ ...lock, root, isBound: isDropped || staysHome });

@@ -8,7 +8,7 @@ export interface ImageFile {
   readonly content: Buffer;
 }
 
-const filesMax = 100_000;
+const maxFiles = 100_000;
 
 export function packImages(files: readonly ImageFile[]): Buffer {
   const head = Buffer.alloc(4);
@@ -26,21 +26,21 @@ export function packImages(files: readonly ImageFile[]): Buffer {
 
 /** Returns the files as views into `bytes`. Throws WireError `images.*`. */
 export function unpackImages(bytes: Buffer): readonly ImageFile[] {
-  let at = 0;
+  let offset = 0;
   const take = (length: number): Buffer => {
-    if (at + length > bytes.length) throw new WireError('images.short', at, `${length} bytes at ${at}, but there are ${bytes.length}`);
-    at += length;
-    return bytes.subarray(at - length, at);
+    if (offset + length > bytes.length) throw new WireError('images.short', offset, `${length} bytes at ${offset}, but there are ${bytes.length}`);
+    offset += length;
+    return bytes.subarray(offset - length, offset);
   };
   const count = take(4).readUInt32BE();
-  if (count > filesMax) throw new WireError('images.count', 0, `${count} files`);
+  if (count > maxFiles) throw new WireError('images.count', 0, `${count} files`);
   const files: ImageFile[] = [];
   for (let index = 0; index < count; index += 1) {
     const lengths = take(6);
     const name = take(lengths.readUInt16BE(0)).toString('latin1');
-    if (!isImageName(name)) throw new WireError('images.name', at, `"${name.slice(0, 80)}" is no name of an image`);
+    if (!isImageName(name)) throw new WireError('images.name', offset, `"${name.slice(0, 80)}" is not a valid image name`);
     files.push({ name, content: take(lengths.readUInt32BE(2)) });
   }
-  if (at !== bytes.length) throw new WireError('images.long', at, `${bytes.length - at} bytes follow the last file`);
+  if (offset !== bytes.length) throw new WireError('images.long', offset, `${bytes.length - offset} bytes follow the last file`);
   return files;
 }

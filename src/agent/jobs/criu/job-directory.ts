@@ -1,14 +1,14 @@
-// Reads what other processes write into a job's directory: the holder its exit status, and criu its images.
+// Reads the exit status and CRIU images from a job's directory.
 import { createReadStream, readdirSync, readFileSync, statSync, watch } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../../base/errors.ts';
-import { imagesMax } from '../../../cluster/messages/moves.ts';
+import { maxPackedImagesBytes } from '../../../cluster/messages/moves.ts';
 import type { FrozenJob, LargeImage } from '../job/types.ts';
 import { type ImageFile, packImages } from './images.ts';
-import { textNow } from './processes.ts';
+import { readTextOrEmpty } from './processes.ts';
 
-/** Waits for a line in a file that another process writes, and returns the line. Returns undefined as soon as `given` says that nobody needs it any more. */
-export async function lineOf(directory: string, name: string, given: () => boolean): Promise<string | undefined> {
+/** Waits for another process to write a line to a file. Returns undefined if cancelled. */
+export async function waitForLine(directory: string, name: string, isCancelled: () => boolean): Promise<string | undefined> {
   let changed = (): void => {};
   const watcher = watch(directory, () => changed());
   watcher.on('error', () => changed());
@@ -17,8 +17,8 @@ export async function lineOf(directory: string, name: string, given: () => boole
       const change = new Promise<void>((resolve) => {
         changed = resolve;
       });
-      const text = textNow(join(directory, name));
-      if (given()) return undefined;
+      const text = readTextOrEmpty(join(directory, name));
+      if (isCancelled()) return undefined;
       if (text.endsWith('\n')) return text.trim();
       await change;
     }
@@ -27,11 +27,11 @@ export async function lineOf(directory: string, name: string, given: () => boole
   }
 }
 
-/** Most bytes of images that are packed into one buffer, with room for their names. Agents of the released version take no others. */
-const packedMax = imagesMax - 2 ** 20;
+/** Leaves space for the file names. Released agents accept only packed images. */
+const maxPackedBytes = maxPackedImagesBytes - 2 ** 20;
 
 /** Returns criu's images in a directory, without the log. The pages are not among them, because they went to the page server. */
-export function imagesIn(directory: string): Pick<FrozenJob, 'images' | 'large'> {
+export function collectImages(directory: string): Pick<FrozenJob, 'images' | 'large'> {
   const names = readdirSync(directory, { withFileTypes: true }).flatMap((entry) => (entry.isFile() && entry.name !== 'criu.log' ? [entry.name] : []));
   if (!names.includes('inventory.img')) throw new FarmError('job.immovable', 'criu left no images', 'see the log of the agent');
   const all = names.map((name) => ({ name, bytes: statSync(join(directory, name)).size })).sort((one, other) => one.bytes - other.bytes);
@@ -40,8 +40,8 @@ export function imagesIn(directory: string): Pick<FrozenJob, 'images' | 'large'>
   let sum = 0;
   for (const { name, bytes } of all) {
     sum += bytes;
-    if (sum <= packedMax) packed.push({ name, content: readFileSync(join(directory, name)) });
-    else large.push({ name, bytes, pieces: () => createReadStream(join(directory, name)) });
+    if (sum <= maxPackedBytes) packed.push({ name, content: readFileSync(join(directory, name)) });
+    else large.push({ name, bytes, chunks: () => createReadStream(join(directory, name)) });
   }
   return { images: packImages(packed), large };
 }

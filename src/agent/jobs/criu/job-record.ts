@@ -1,63 +1,59 @@
-// Writes and reads the record from which the next agent takes a job over, and the passport of a job's images.
+// The job record, from which a restarted agent recovers a job, and the metadata stored with a dump.
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { amount, flag, text, whole } from '../../../base/fields.ts';
+import { nonNegative, flag, text, integer } from '../../../base/fields.ts';
 import { readSpec } from '../../../cluster/messages/job-spec.ts';
 import { rootAddress } from '../../../cluster/messages/locks.ts';
-import { inner, optional, shape, wholeIn, wordOf } from '../../../cluster/messages/shapes.ts';
-import { jsonIn, replaceFile } from '../job/kept-file.ts';
-import type { Place } from './body.ts';
+import { inner, optional, objectSchema, integerIn, enumOf } from '../../../cluster/messages/schema.ts';
+import { readJsonIfExists, replaceFile } from '../job/state-file.ts';
+import type { JobSlot } from './job-resources.ts';
 
-const passport = {
-  /** The names of the job's pipes, as criu writes them. A job gets new pipes with each move. */
+const dumpMetadataFields = {
+  /** Pipe names as in CRIU's images. They change with each migration. */
   pipes: inner({ input: text, output: text, errors: optional(text), status: text }),
-  /** Processor time that the job has used on other nodes, in milliseconds. */
-  cpuTime: amount,
+  /** CPU time used on other nodes, in milliseconds. */
+  cpuTime: nonNegative,
 };
 
-/** Reads the facts that go with the images of a job. */
-export const readPassport = shape({
-  ...passport,
-  /** The address of the root on which the job has to be restored, to get its exclusive locks. */
+export const readDumpMetadata = objectSchema({
+  ...dumpMetadataFields,
+  /** Lock successor: the root mount address that the restore must use to get the job's exclusive locks. */
   heir: optional(rootAddress),
   /** True if the job moves with locks, for which criu may have to wait. */
   hasLocks: optional(flag),
 });
-export type Passport = ReturnType<typeof readPassport>;
-export type PipeNames = Passport['pipes'];
+export type DumpMetadata = ReturnType<typeof readDumpMetadata>;
+export type PipeNames = DumpMetadata['pipes'];
 
-const readJobRecord = shape({
-  /**
-   * `running`: the job runs here, or has ended since. `frozen`: the job stands here, to move to another node. `given`: the same, and the node `to` may run it.
-   * `arrived`: the job stands here and has not run here yet.
-   */
-  stage: wordOf(['running', 'frozen', 'given', 'arrived']),
-  to: optional(whole),
+const readJobRecord = objectSchema({
+  /** `running`: running here, or exited since. `frozen`: frozen for migration. `given`: frozen, and node `to` may run it. `arrived`: restored but not yet resumed. */
+  stage: enumOf(['running', 'frozen', 'given', 'arrived']),
+  to: optional(integer),
   spec: inner(readSpec),
-  /** Process ids of the job's first process, and of the holder of its pipes. */
-  pid: wholeIn(1),
-  holder: wholeIn(1),
-  ...passport,
+  /** Pids of the job's init and pipe holder. */
+  pid: integerIn(1),
+  holder: integerIn(1),
+  ...dumpMetadataFields,
 });
 export type JobRecord = ReturnType<typeof readJobRecord>;
 
-/** All that a job has on one node. It outlives the agent. */
-export type Body = Place & Omit<JobRecord, 'stage' | 'to'>;
+/** A job's local resources, which outlive the agent. */
+export type JobResources = JobSlot & Omit<JobRecord, 'stage' | 'to'>;
 
 const recordName = 'job.json';
 
-/** Writes all of the record or nothing. */
-export function writeRecord({ directory, spec, pid, holder, pipes, cpuTime }: Body, stage: JobRecord['stage'], to?: number): void {
+/** Writes the record atomically. */
+export function writeRecord({ directory, spec, pid, holder, pipes, cpuTime }: JobResources, stage: JobRecord['stage'], to?: number): void {
   replaceFile(join(directory, recordName), JSON.stringify({ stage, spec, pid, holder, pipes, cpuTime, to } satisfies JobRecord));
 }
 
 /** Removes the record of a copy that must never run. */
-export async function forgetRecord(directory: string): Promise<void> {
+export async function removeJobRecord(directory: string): Promise<void> {
   await rm(join(directory, recordName), { force: true });
 }
 
-/** Returns undefined only if there is no record, because the job was not completely here. Throws system errors, and `WireError` `shape` for a damaged file. */
+/** Returns undefined only if setup never got as far as the record. Throws system errors, or `WireError` `objectSchema` for a corrupt file. */
 export function readRecord(directory: string): JobRecord | undefined {
-  return jsonIn(join(directory, recordName), readJobRecord);
+  return readJsonIfExists(join(directory, recordName), readJobRecord);
 }

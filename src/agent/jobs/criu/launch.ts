@@ -1,89 +1,89 @@
-// Starts the first process of a job, and waits until it has built the job's view of its home.
+// Starts a job's init process and waits until it has mounted the home node's file system.
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { Readable, Writable } from 'node:stream';
 import { FarmError } from '../../../base/errors.ts';
 import { shellProgram } from '../../../base/shell.ts';
-import { portableTunables } from '../../../cluster/instructions.ts';
+import { portableTunables } from '../../../cluster/cpu-features.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import jobMain from '../../../helpers/job-main.sh' with { type: 'text' };
-import { equal, hurried, setPrecedence } from '../../machine/precedence.ts';
-import { mountSources, type Place, type Places, spawned, systemPath } from './body.ts';
-import type { Ends } from './holder.ts';
-import { initArguments, leadingWords, scriptEnvironment, startScript } from './init.ts';
+import { normalNice, boostedNice, setSessionNice } from '../../machine/cpu-priority.ts';
+import { mountSources, type JobSlot, type EnginePaths, waitForSpawn, systemPath } from './job-resources.ts';
+import type { PipeEnds } from './pipe-holder.ts';
+import { initArguments, wrapperArgs, scriptEnvironment, startScript } from './init.ts';
 
-const complaintLength = 2000;
+const maxSetupOutputLength = 2000;
 
-/** The program with which a job's first process goes on, once it has the job's view of its home. */
-export interface Beginning {
+/** What init runs once the mounts are set up. */
+export interface InitProgram {
   /** A script for sh(1). It writes `ready` to descriptor 4, reads a line from there, and closes it. */
   readonly main: string;
   readonly words: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
-  /** Further descriptors, which the script has from number 5 on. */
+  /** Extra descriptors, numbered from 5. */
   readonly fds: readonly number[];
-  /** The address of a root for this job alone, on which it gets the locks of the program that it replaces. */
+  /** Lock successor: the address of a dedicated root mount that inherits the replaced program's locks. */
   readonly heir?: string | undefined;
 }
 
-/** Returns the beginning of a job that starts its program anew. */
-export function freshBeginning(spec: JobSpec): Beginning {
+/** Returns the init program for a newly started job. */
+export function initProgramFor(spec: JobSpec): InitProgram {
   const { environment, shell } = scriptEnvironment(startScript(spec));
-  return { main: shellProgram(jobMain), words: [...leadingWords(spec), ...shell], environment, fds: [] };
+  return { main: shellProgram(jobMain), words: [...wrapperArgs(spec), ...shell], environment, fds: [] };
 }
 
-/** Returns the process id of the first process. Throws FarmError `job.start`; only processes in the job's cgroup can be left then. */
-export async function launch(places: Places, spec: JobSpec, { directory, cgroup }: Place, ends: Ends, beginning: Beginning): Promise<number> {
-  const root = await places.rootOf(spec.home, beginning.heir);
+/** Returns init's pid. Throws FarmError `job.start`; any leftover processes are in the job's cgroup. */
+export async function launch(places: EnginePaths, spec: JobSpec, { directory, cgroup }: JobSlot, ends: PipeEnds, program: InitProgram): Promise<number> {
+  const root = await places.rootOf(spec.home, program.heir);
   const init = [...initArguments(), cgroup.path, root, join(directory, 'root'), spec.hostname, places.devices, String(spec.mounts.length)];
   const sources = mountSources(places, spec, root);
-  const words = [...spec.mounts.flatMap((path, index) => [sources[index] ?? path, path]), ...beginning.words];
+  const args = [...spec.mounts.flatMap((path, index) => [sources[index] ?? path, path]), ...program.words];
   const errors = ends.errors ?? ends.output;
-  const maker = spawn('perl', [...init, ...words], {
-    stdio: [ends.input.reader, ends.output.writer, errors.writer, ends.status.writer, 'pipe', ...beginning.fds],
-    // The first process and the job's terminal move with the job, so they must not keep it from an older processor.
-    env: { PATH: systemPath, GLIBC_TUNABLES: portableTunables, FARM_MAIN: beginning.main, ...beginning.environment },
+  const child = spawn('perl', [...init, ...args], {
+    stdio: [ends.input.reader, ends.output.writer, errors.writer, ends.status.writer, 'pipe', ...program.fds],
+    // Init and the terminal helper migrate with the job, so they must also run on older CPUs.
+    env: { PATH: systemPath, GLIBC_TUNABLES: portableTunables, FARM_MAIN: program.main, ...program.environment },
     cwd: '/',
     detached: true,
   });
-  const pid = await spawned(maker);
-  const closed = new Promise((resolve) => maker.stdio[4]?.once('close', resolve));
+  const pid = await waitForSpawn(child);
+  const closed = new Promise((resolve) => child.stdio[4]?.once('close', resolve));
   try {
-    setPrecedence([pid], hurried);
-    const said = await setupWords(maker.stdio[4]);
-    const [line = '', number] = /^first (\d+)\n/m.exec(said) ?? [];
+    setSessionNice([pid], boostedNice);
+    const output = await readSetupOutput(child.stdio[4]);
+    const [line = '', number] = /^first (\d+)\n/m.exec(output) ?? [];
     const first = Number(number);
-    if (!/^ready$/m.test(said) || number === undefined) {
-      const why = said.replace(line, '').trim() || 'its first process ended';
-      throw new FarmError('job.start', `the job cannot be started: ${why}`, 'see the node for criu, mounts and cgroups');
+    if (!/^ready$/m.test(output) || number === undefined) {
+      const why = output.replace(line, '').trim() || 'its first process ended';
+      throw new FarmError('job.start', `the job cannot be started: ${why}`, 'check criu, mounts and cgroups on the node');
     }
-    setPrecedence([first], equal);
-    await told(maker.stdio[4], 'go\n');
+    setSessionNice([first], normalNice);
+    await writeAndWait(child.stdio[4], 'go\n');
     await closed; // criu cannot save a job that still has this connection
     return first;
   } finally {
-    maker.kill('SIGKILL');
-    maker.stdio[4]?.destroy();
+    child.kill('SIGKILL');
+    child.stdio[4]?.destroy();
   }
 }
 
-async function told(stream: unknown, words: string): Promise<void> {
+async function writeAndWait(stream: unknown, args: string): Promise<void> {
   if (!(stream instanceof Writable)) return;
   await new Promise<void>((resolve, reject) => {
-    stream.write(words, (error) => (error === null || error === undefined ? resolve() : reject(error)));
+    stream.write(args, (error) => (error === null || error === undefined ? resolve() : reject(error)));
   });
 }
 
-/** Returns everything that the first process writes up to `ready`, or up to its end. */
-function setupWords(stream: unknown): Promise<string> {
+/** Returns init's output up to `ready` or EOF. */
+function readSetupOutput(stream: unknown): Promise<string> {
   if (!(stream instanceof Readable)) return Promise.resolve('');
-  let said = '';
+  let output = '';
   return new Promise((resolve) => {
     stream.on('data', (chunk: Buffer) => {
-      said += chunk.toString();
-      if (/^ready$/m.test(said) || said.length > complaintLength) resolve(said);
+      output += chunk.toString();
+      if (/^ready$/m.test(output) || output.length > maxSetupOutputLength) resolve(output);
     });
-    stream.once('close', () => resolve(said));
-    stream.once('error', () => resolve(said));
+    stream.once('close', () => resolve(output));
+    stream.once('error', () => resolve(output));
   });
 }

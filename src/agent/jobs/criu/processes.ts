@@ -13,7 +13,7 @@ export interface ProcessStat {
   readonly foreground: number;
   /** Nice value, -20 to 19. */
   readonly nice: number;
-  /** Processor time of all its threads, in clock ticks. */
+  /** CPU time of all threads, in clock ticks. */
   readonly ticks: number;
   /** Start time, in clock ticks after boot. */
   readonly start: number;
@@ -45,28 +45,27 @@ export function parseProcessStat(text: string): ProcessStat {
 
 /** Returns undefined if the process has ended. */
 export function statOf(pid: number | 'self'): ProcessStat | undefined {
-  const text = textNow(`/proc/${pid}/stat`);
+  const text = readTextOrEmpty(`/proc/${pid}/stat`);
   return text === '' ? undefined : parseProcessStat(text);
 }
 
-/** Returns what the kernel says of a process and of all processes below it. */
+/** Returns the stats of a process and its descendants. */
 export function treeStats(pid: number): readonly ProcessStat[] {
-  const children = textNow(`/proc/${pid}/task/${pid}/children`).match(/\d+/g) ?? [];
+  const children = readTextOrEmpty(`/proc/${pid}/task/${pid}/children`).match(/\d+/g) ?? [];
   return [statOf(pid) ?? [], ...children.map(Number).map(treeStats)].flat();
 }
 
-/** Returns true if the process is in the foreground of its terminal. */
-export function isInFront({ group, foreground }: ProcessStat): boolean {
+export function isInForeground({ group, foreground }: ProcessStat): boolean {
   return group === foreground;
 }
 
-/** Returns true if all processes in the foreground of a terminal are stopped. The foreground is the process group that has the terminal. */
+/** Returns true if the terminal's whole foreground process group is stopped. */
 export function isForegroundStopped(stats: readonly ProcessStat[]): boolean {
-  const front = stats.filter((stat) => isInFront(stat) && stat.state !== 'Z');
+  const front = stats.filter((stat) => isInForeground(stat) && stat.state !== 'Z');
   return front.length > 0 && front.every(({ state }) => state === 'T');
 }
 
-/** Returns the memory that a move has to carry, in bytes: the pages that only this process has, and the shared ones unless `which` says `private`. */
+/** Returns the bytes to migrate: anonymous and swapped memory, plus shared memory unless `which` is `private`. */
 export function parseMemory(status: string, which: 'all' | 'private' = 'all'): number {
   let kilobytes = 0;
   for (const [, name, number] of status.matchAll(/^(RssAnon|RssShmem|VmSwap):\s+(\d+) kB$/gm))
@@ -74,37 +73,29 @@ export function parseMemory(status: string, which: 'all' | 'private' = 'all'): n
   return kilobytes * 1024;
 }
 
-/** The flag of a process that has not called execve(2) since it was forked: PF_FORKNOEXEC. All processes that criu has restored have it. */
-const forkedOnly = 0x40;
+/** PF_FORKNOEXEC: no execve(2) since fork. Set in all processes restored by CRIU. */
+const forkNoExecFlag = 0x40;
 
-/**
- * Returns a text that changes when a process starts another program or loads a library, either of which may look at the processor: the sizes of its code.
- * Undefined if the process has ended.
- */
-export function codeOf(pid: number): string | undefined {
-  const [stat, sizes] = [textNow(`/proc/${pid}/stat`), textNow(`/proc/${pid}/status`).match(/^Vm(?:Exe|Lib):.*$/gm)];
+/** Returns a fingerprint of the code sizes, which changes on exec or library load; either may probe the CPU. Undefined if the process has exited. */
+export function codeFingerprintOf(pid: number): string | undefined {
+  const [stat, sizes] = [readTextOrEmpty(`/proc/${pid}/stat`), readTextOrEmpty(`/proc/${pid}/status`).match(/^Vm(?:Exe|Lib):.*$/gm)];
   if (stat === '' || sizes === null) return undefined;
-  return `${Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[6]) & forkedOnly} ${sizes.join()}`;
+  return `${Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[6]) & forkNoExecFlag} ${sizes.join()}`;
 }
 
 /** Signals that the driver of a terminal sends to the foreground. */
-const keys: ReadonlySet<string> = new Set(['SIGINT', 'SIGQUIT', 'SIGTSTP', 'SIGWINCH']);
+const terminalSignals: ReadonlySet<string> = new Set(['SIGINT', 'SIGQUIT', 'SIGTSTP', 'SIGWINCH']);
 
-/**
- * Returns the processes that get a signal, as kill(2) takes them: process ids, or negative numbers for groups. The signal goes where a shell would send it.
- * Without a terminal, that is the program's group. With a terminal, the signals of its keys go to the foreground, SIGHUP goes to all processes, and the others
- * to the program's group. `first`: process id of the job's first process, which gets no signal. `leads`: true if the program is the leader of the terminal's
- * session itself.
- */
-export function recipients(signal: NodeJS.Signals, processes: readonly ProcessStat[], first: number, terminal: boolean, leads = false): readonly number[] {
+/** Returns kill(2) targets (negative for groups), as a shell would choose them: normally the program's group. With a terminal, keyboard signals go to the foreground group and SIGHUP to all processes. `first` is init, which is never signalled. `isSessionLeader`: the program itself leads the terminal's session. */
+export function signalTargets(signal: NodeJS.Signals, processes: readonly ProcessStat[], first: number, terminal: boolean, isSessionLeader = false): readonly number[] {
   const others = processes.filter(({ pid }) => pid !== first);
   const main = oldest(others.filter(({ parent, pid, group }) => parent === first && pid === group));
   if (main === undefined || (signal === 'SIGHUP' && terminal)) return others.map(({ pid }) => pid);
   if (!terminal) return [-main.group];
   const leader = oldest(others.filter(({ parent, pid, session }) => parent === main.pid && pid === session));
-  const program = leads ? leader : oldest(others.filter(({ parent, pid, group }) => parent === leader?.pid && pid === group));
+  const program = isSessionLeader ? leader : oldest(others.filter(({ parent, pid, group }) => parent === leader?.pid && pid === group));
   if (program === undefined) return [-main.group];
-  const foreground = keys.has(signal) && program.foreground > 0 ? program.foreground : program.group;
+  const foreground = terminalSignals.has(signal) && program.foreground > 0 ? program.foreground : program.group;
   return [-foreground];
 }
 
@@ -112,10 +103,7 @@ function oldest(processes: readonly ProcessStat[]): ProcessStat | undefined {
   return processes.reduce<ProcessStat | undefined>((first, each) => (first === undefined || each.start < first.start ? each : first), undefined);
 }
 
-/**
- * Reads a file of a process in /proc, or of a job in /run; returns an empty text if the process or the job has ended. Reads synchronously, at a tenth of the
- * cost: unlike maps or cmdline, these files do not wait for anybody.
- */
-export function textNow(path: string): string {
+/** Reads a file in /proc or /run; returns '' if the process or job is gone. Synchronous, at a tenth of the cost, so not for files that can block, such as maps or cmdline. */
+export function readTextOrEmpty(path: string): string {
   return unlessGone(() => readFileSync(path, 'utf8')) ?? '';
 }

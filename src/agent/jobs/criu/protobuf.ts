@@ -1,21 +1,21 @@
 // Reads and writes the protobuf messages in criu's images, without their schemas: protobuf.dev/programming-guides/encoding, criu.org/Images. Pure.
 import { WireError } from '../../../base/errors.ts';
 
-/** A number (varint), the bytes of a text or of an inner message, or the bytes of a number of fixed size. */
+/** A varint, length-delimited bytes, or a fixed-size number. */
 type Value = bigint | Buffer | { readonly fixed: Buffer };
 
-/** The fields of a message in their order, each with its number. */
+/** Numbered fields, in wire order. */
 export type Message = readonly (readonly [field: number, value: Value])[];
 
-const [varintType, longType, lengthType, shortType] = [0, 1, 2, 5];
+const [varintType, fixed64Type, lengthType, fixed32Type] = [0, 1, 2, 5];
 
 /** Throws `WireError` `images.message`. */
 export function readMessage(bytes: Buffer): Message {
-  let at = 0;
+  let offset = 0;
   const take = (length: number): Buffer => {
-    if (at + length > bytes.length) throw new WireError('images.message', at, 'a message of criu ends too early');
-    at += length;
-    return bytes.subarray(at - length, at);
+    if (offset + length > bytes.length) throw new WireError('images.message', offset, 'a message of criu ends too early');
+    offset += length;
+    return bytes.subarray(offset - length, offset);
   };
   const varint = (): bigint => {
     for (let [value, shift] = [0n, 0n]; ; shift += 7n) {
@@ -27,11 +27,11 @@ export function readMessage(bytes: Buffer): Message {
   const readValue = (type: number): Value => {
     if (type === varintType) return varint();
     if (type === lengthType) return take(Number(varint()));
-    if (type === longType || type === shortType) return { fixed: take(type === longType ? 8 : 4) };
-    throw new WireError('images.message', at, `a message of criu has a field of type ${type}`);
+    if (type === fixed64Type || type === fixed32Type) return { fixed: take(type === fixed64Type ? 8 : 4) };
+    throw new WireError('images.message', offset, `a message of criu has a field of type ${type}`);
   };
   const fields: [number, Value][] = [];
-  while (at < bytes.length) {
+  while (offset < bytes.length) {
     const key = Number(varint());
     fields.push([key >> 3, readValue(key & 7)]);
   }
@@ -43,7 +43,7 @@ export function writeMessage(message: Message): Buffer {
     message.flatMap(([field, value]) => {
       const key = (type: number): Buffer => varintOf(BigInt((field << 3) | type));
       if (typeof value === 'bigint') return [key(varintType), varintOf(value)];
-      if ('fixed' in value) return [key(value.fixed.length === 8 ? longType : shortType), value.fixed];
+      if ('fixed' in value) return [key(value.fixed.length === 8 ? fixed64Type : fixed32Type), value.fixed];
       return [key(lengthType), varintOf(BigInt(value.length)), value];
     }),
   );
@@ -56,41 +56,40 @@ function varintOf(value: bigint): Buffer {
   return Buffer.from([...bytes, Number(rest)]);
 }
 
-/** Returns the number in a field, with its sign; 0 if the field is absent. */
+/** Returns a field as a signed integer, or 0 if absent. */
 export function numberAt(message: Message, field: number): bigint {
   const [, value] = message.find(([each]) => each === field) ?? [];
   return typeof value === 'bigint' ? BigInt.asIntN(64, value) : 0n;
 }
 
-/** Returns the inner message in a field; an empty one if the field is absent. */
+/** Returns a nested message, empty if absent. */
 export function messageAt(message: Message, field: number): Message {
   const [, value] = message.find(([each]) => each === field) ?? [];
   return Buffer.isBuffer(value) ? readMessage(value) : [];
 }
 
-/** Returns the message with `change` made to the inner message that the numbers of `path` lead to, if there is one. */
-export function changedAt(message: Message, [first, ...path]: readonly number[], change: (inner: Message) => Message): Message {
+/** Applies `change` to the nested message at a path of field numbers, if present. */
+export function updateNested(message: Message, [first, ...path]: readonly number[], change: (inner: Message) => Message): Message {
   if (first === undefined) return change(message);
   return message.map(([field, value]) => [
     field,
-    field === first && Buffer.isBuffer(value) ? writeMessage(changedAt(readMessage(value), path, change)) : value,
+    field === first && Buffer.isBuffer(value) ? writeMessage(updateNested(readMessage(value), path, change)) : value,
   ]);
 }
 
-/** Bytes of the two magic numbers with which an image begins. */
+/** An image starts with two magic numbers. */
 const magicBytes = 8;
 
-/** Returns the messages of an image file. Each has its length in front. */
-export function entriesOf(image: Buffer): readonly Message[] {
+/** Parses an image file's length-prefixed messages. */
+export function readImageEntries(image: Buffer): readonly Message[] {
   const entries: Message[] = [];
-  for (let at = magicBytes; at + 4 <= image.length; at += 4 + image.readUInt32LE(at))
-    entries.push(readMessage(image.subarray(at + 4, at + 4 + image.readUInt32LE(at))));
+  for (let offset = magicBytes; offset + 4 <= image.length; offset += 4 + image.readUInt32LE(offset))
+    entries.push(readMessage(image.subarray(offset + 4, offset + 4 + image.readUInt32LE(offset))));
   return entries;
 }
 
-/** Returns an image file with `change` made to each of its messages. */
-export function changedImage(image: Buffer, change: (entry: Message) => Message): Buffer {
-  const entries = entriesOf(image).flatMap((entry) => {
+export function mapImageEntries(image: Buffer, change: (entry: Message) => Message): Buffer {
+  const entries = readImageEntries(image).flatMap((entry) => {
     const [length, bytes] = [Buffer.alloc(4), writeMessage(change(entry))];
     length.writeUInt32LE(bytes.length);
     return [length, bytes];

@@ -1,8 +1,7 @@
-// Provides the root directory of jobs: this node's own root, or the whole file tree of another home.
-// The tree of another home is mounted when the first job needs it, and stays as long as a job of that home is here.
+// Provides each job's root directory: the local root, or a remote home node's file tree, mounted on demand while its jobs are here.
 import { mkdir, readdir, readFile, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FarmError, sentence } from '../../../base/errors.ts';
+import { FarmError, errorMessage } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
 import { run } from '../../../base/processes.ts';
 import { mountError, unmount } from '../../mfs/loopback-mount.ts';
@@ -12,29 +11,26 @@ import type { RootOf } from '../job/types.ts';
 import { rootAddressIn, sharedAddress } from '../locks/private-network.ts';
 import type { RootsServer } from '../locks/roots-server.ts';
 
-/** Directory in which the roots are mounted, each under the number of its home; the root of one job alone as `HOME-ADDRESS`. */
+/** Mount points are named `HOME` (node number), or `HOME-ADDRESS` if dedicated to one job. */
 export const rootsDirectory = '/run/farm-agent/roots';
 
-/** Pause between searches for unused roots, and time for which a root waits for the job that it was mounted for, in milliseconds. */
-const sweepEvery = 30_000;
-const graceTime = 120_000;
+/** Unused roots are unmounted periodically, after a grace period for the job to arrive. */
+const sweepIntervalMs = 30_000;
+const graceMs = 120_000;
 
-/** Time for a home to answer whether it still knows its root, in milliseconds: its agent may be starting again. */
-const answerTime = 30_000;
-/** Time in which no machine can boot, in milliseconds: a root that was good so shortly ago still is. */
-const bootLeast = 10_000;
+/** Allows for a restart of the home node's agent. */
+const probeTimeoutMs = 30_000;
+/** No machine reboots faster, so a root verified this recently is still valid. */
+const minRebootMs = 10_000;
 
-/** The operations of the kernel; tests have others. */
+/** Mount operations, replaceable in tests. */
 export interface RootMounts {
   readonly has: (at: string) => Promise<boolean>;
-  /**
-   * Throws unless the home answers and knows the root that is mounted there. A home that was booted again does not know it. Also throws for a root without
-   * locks, which an older agent has mounted.
-   */
-  readonly ask: (at: string) => Promise<unknown>;
-  /** Mounts the root of `home`, in place of a root that may be mounted there. Throws FarmError `hpc.mount`. */
+  /** Throws if the home node does not reply, the mount is stale after its reboot, or an older agent mounted it without locking. */
+  readonly probe: (at: string) => Promise<unknown>;
+  /** Mounts the root of `home`, replacing any existing mount. Throws FarmError `hpc.mount`. */
   readonly mount: (at: string, home: number, address: string) => Promise<void>;
-  /** Unmounts lazily, so that nothing waits for a home that is gone. The kernel keeps everything that a job still uses. */
+  /** Unmounts lazily, so as not to block on a dead home node. Running jobs keep their references. */
   readonly unmount: (at: string) => Promise<void>;
 }
 
@@ -42,10 +38,10 @@ export function kernelMounts(server: Pick<RootsServer, 'mount'>): RootMounts {
   const mountAt = async (at: string) => parseMounts(await readFile('/proc/self/mountinfo', 'latin1')).find((mount) => mount.at === at);
   return {
     has: async (at) => (await mountAt(at)) !== undefined,
-    async ask(at) {
+    async probe(at) {
       if (rootAddressIn((await mountAt(at))?.options ?? '') === undefined) throw new FarmError('hpc.mount', 'it is mounted without locks');
-      // stat(1) is a process, which can be killed. A thread of the agent would wait as long as the home is silent.
-      await run('stat', ['-f', at], { signal: AbortSignal.timeout(answerTime) });
+      // Use a killable process: a thread would block until the home node replies.
+      await run('stat', ['-f', at], { signal: AbortSignal.timeout(probeTimeoutMs) });
     },
     async mount(at, home, address) {
       try {
@@ -73,89 +69,85 @@ export interface RootsOptions {
 export interface Roots {
   /** Throws FarmError `hpc.mount`. */
   readonly rootOf: RootOf;
-  /** Unmounts all roots that no job uses, without waiting for the next search. */
+  /** Unmounts all unused roots now. */
   readonly sweep: () => Promise<void>;
-  /** Ends the searches. The mounts stay: jobs run on without the agent, and the next agent takes the mounts over. */
+  /** Stops sweeping. Mounts remain for running jobs and the next agent. */
   readonly close: () => Promise<void>;
 }
 
 export async function startRoots({ self, mounts, inUse, log, directory = rootsDirectory }: RootsOptions): Promise<Roots> {
   await mkdir(directory, { recursive: true, mode: 0o700 });
-  /** Time at which each root was last asked for, by the name of its directory. */
-  const asked = new Map<string, number>();
-  /** Mounts that are being looked at or made, by home. */
-  const looking = new Map<number, Promise<string>>();
-  /** Time at which each home's root was last seen to be good. */
-  const seen = new Map<number, number>();
+  /** Keyed by directory name. */
+  const requestedAt = new Map<string, number>();
+  /** Probes or mounts in progress, by home node. */
+  const pendingMounts = new Map<number, Promise<string>>();
+  const verifiedAt = new Map<number, number>();
   let sweeping: Promise<void> = Promise.resolve();
 
-  const isGood = async (home: number, at: string): Promise<boolean> => {
+  const isValid = async (home: number, at: string): Promise<boolean> => {
     if (!(await mounts.has(at))) return false;
     try {
-      await mounts.ask(at);
+      await mounts.probe(at);
       return true;
     } catch (error) {
-      log('info', 'root.stale', { home, at, reason: sentence(error) });
+      log('info', 'root.stale', { home, at, reason: errorMessage(error) });
       return false;
     }
   };
 
-  /**
-   * Mounts the root of a home, unless a good one is mounted already, maybe by a previous agent. A root is good as long as its home was not booted again. Jobs
-   * that run already keep their root.
-   */
+  /** Mounts a home node's root unless a valid mount exists, possibly from a previous agent. Mounts go stale when the home node reboots. Running jobs keep their old root. */
   const mountRoot = async (home: number): Promise<string> => {
     await sweeping;
     const at = join(directory, String(home));
-    if (performance.now() - (seen.get(home) ?? Number.NEGATIVE_INFINITY) < bootLeast) return at;
-    if (!(await isGood(home, at))) {
+    if (performance.now() - (verifiedAt.get(home) ?? Number.NEGATIVE_INFINITY) < minRebootMs) return at;
+    if (!(await isValid(home, at))) {
       await mounts.mount(at, home, sharedAddress);
       log('info', 'root.mounted', { home, at });
     }
-    seen.set(home, performance.now());
+    verifiedAt.set(home, performance.now());
     return at;
   };
 
-  /** Mounts a root for one job. The job binds it at once, so it is soon unmounted here. */
-  const mountOwn = async (home: number, heir: string): Promise<string> => {
-    const name = `${home}-${heir}`;
-    asked.set(name, performance.now());
-    await mounts.mount(join(directory, name), home, heir);
+  /** Mounts a root for one job, which binds it at once, so the sweep may soon unmount it. */
+  const mountDedicated = async (home: number, lockSuccessor: string): Promise<string> => {
+    const name = `${home}-${lockSuccessor}`;
+    requestedAt.set(name, performance.now());
+    await mounts.mount(join(directory, name), home, lockSuccessor);
     return join(directory, name);
   };
 
-  const rootOf: RootOf = (home, heir) => {
-    if (heir !== undefined) return mountOwn(home, heir);
+  const rootOf: RootOf = (home, lockSuccessor) => {
+    if (lockSuccessor !== undefined) return mountDedicated(home, lockSuccessor);
     if (home === self) return Promise.resolve('/');
-    asked.set(String(home), performance.now());
-    const ready = looking.get(home) ?? mountRoot(home).finally(() => looking.delete(home));
-    looking.set(home, ready);
+    requestedAt.set(String(home), performance.now());
+    const ready = pendingMounts.get(home) ?? mountRoot(home).finally(() => pendingMounts.delete(home));
+    pendingMounts.set(home, ready);
     return ready;
   };
 
   const sweepOnce = async (grace: number): Promise<void> => {
     const used = inUse();
     for (const name of await readdir(directory)) {
-      const [number = '', heir] = name.split('-');
+      const [number = '', lockSuccessor] = name.split('-');
       const home = nodeNumber(number);
       const at = join(directory, name);
-      if (home === undefined || (heir === undefined && used.has(home)) || performance.now() - (asked.get(name) ?? Number.NEGATIVE_INFINITY) < grace) continue;
-      asked.delete(name);
-      seen.delete(home);
+      if (home === undefined || (lockSuccessor === undefined && used.has(home)) || performance.now() - (requestedAt.get(name) ?? Number.NEGATIVE_INFINITY) < grace) continue;
+      requestedAt.delete(name);
+      verifiedAt.delete(home);
       try {
         if (await mounts.has(at)) await mounts.unmount(at);
         await rmdir(at);
         log('info', 'root.unmounted', { home, at });
       } catch (error) {
-        log('warn', 'root.not-unmounted', { home, at, reason: sentence(error) });
+        log('warn', 'root.not-unmounted', { home, at, reason: errorMessage(error) });
       }
     }
   };
   const sweep = (grace: number): Promise<void> => {
-    sweeping = sweeping.then(() => sweepOnce(grace)).catch((error: unknown) => log('warn', 'root.not-unmounted', { at: directory, reason: sentence(error) }));
+    sweeping = sweeping.then(() => sweepOnce(grace)).catch((error: unknown) => log('warn', 'root.not-unmounted', { at: directory, reason: errorMessage(error) }));
     return sweeping;
   };
-  const timer = setInterval(() => void sweep(graceTime), sweepEvery).unref();
+  const timer = setInterval(() => void sweep(graceMs), sweepIntervalMs).unref();
   return {
     rootOf,
     sweep: () => sweep(0),

@@ -1,6 +1,5 @@
-// Reads the sockets of a network namespace, by inode, from /proc/PID/net (proc_net(5)) and from ss(8). Pure.
-// Only ss says which socket is at the other end of a unix socket.
-import type { SocketFacts } from './obstacles.ts';
+// Parses socket tables from proc_net(5) and ss(8), keyed by inode. Pure. Only ss reports the peers of unix sockets.
+import type { SocketFacts } from './blockers.ts';
 
 type Kind = SocketFacts['kind'];
 
@@ -10,25 +9,25 @@ export function parseInetSockets(text: string, kind: Kind): ReadonlyMap<string, 
   for (const line of text.split('\n').slice(1)) {
     const [, local, remote, , , , , , , inode] = line.trim().split(/\s+/);
     if (local === undefined || remote === undefined || inode === undefined) continue;
-    const far = /^0+:0000$/.test(remote);
-    found.set(inode, { kind, words: far ? `listens at ${address(local)}` : `${address(local)} to ${address(remote)}`, peer: undefined });
+    const hasNoPeer = /^0+:0000$/.test(remote);
+    found.set(inode, { kind, words: hasNoPeer ? `listens at ${address(local)}` : `${address(local)} to ${address(remote)}`, peer: undefined });
   }
   return found;
 }
 
-/** Reads an address in hexadecimal. Each 32-bit word is in the processor's order, which is little-endian. */
+/** Parses a hex address of 32-bit words in host (little-endian) order. */
 function address(text: string): string {
   const [host = '', port = ''] = text.split(':');
   const bytes = Buffer.from(host, 'hex');
   for (let at = 0; at + 4 <= bytes.length; at += 4) bytes.writeUInt32LE(bytes.readUInt32BE(at), at);
-  const words =
+  const hostText =
     bytes.length === 4
       ? [...bytes].join('.')
       : `[${Array.from({ length: bytes.length / 2 }, (_, index) => bytes.readUInt16BE(index * 2).toString(16)).join(':')}]`;
-  return `${words}:${Number.parseInt(port, 16)}`;
+  return `${hostText}:${Number.parseInt(port, 16)}`;
 }
 
-/** Reads /proc/net/packet or /proc/net/netlink, of which only the inode matters. `column`: place of the inode in a line. */
+/** Extracts the inodes in `column` of /proc/net/packet or /proc/net/netlink. */
 export function parseInodes(text: string, kind: Kind, column: number): ReadonlyMap<string, SocketFacts> {
   const found = new Map<string, SocketFacts>();
   for (const line of text.split('\n').slice(1)) {

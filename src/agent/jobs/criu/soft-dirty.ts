@@ -6,15 +6,12 @@ import { systemCode } from '../../../base/errors.ts';
 
 const pageBytes = 4096;
 const entryBytes = 8;
-/** Bytes of pagemap that are read at once; they describe 512 MiB of memory. */
-const pieceBytes = 2 ** 20;
-/**
- * A region that is larger than `bytes`, and more than `times` as large as the pages in it, counts as written without a look at its pages. An address sanitizer
- * has a region of 20 TB.
- */
+/** One pagemap read covers 512 MiB of memory. */
+const chunkBytes = 2 ** 20;
+/** A region over `bytes` and over `times` its populated size is assumed dirty without a scan. AddressSanitizer maps 20 TB. */
 const sparse = { bytes: 2 ** 30, times: 16 } as const;
 
-/** A region with pages of the process' own. `anonymous`: size of these pages, in bytes. */
+/** A mapping with `anonymous` bytes of private pages. */
 export interface Region {
   readonly from: number;
   readonly to: number;
@@ -35,14 +32,14 @@ export function parseRegions(smaps: string): readonly Region[] {
 
 let isTracking: boolean | undefined;
 
-/** Returns true if this kernel has soft-dirty bits. Such a kernel marks each new region with the flag `sd`; on any other, criu refuses a round of pre-copy. */
-export function tracksWrites(): boolean {
+/** Detects soft-dirty support by the `sd` flag on new mappings. CRIU needs it for pre-copy. */
+export function hasSoftDirty(): boolean {
   isTracking ??= /^VmFlags:.* sd\b/m.test(readFileSync('/proc/self/smaps', 'latin1'));
   return isTracking;
 }
 
-/** Counts the pages in a piece of pagemap that are the process' own, present or swapped out, and written: bits 63 and 62, 61, 55 of each entry. */
-export function countWritten(pagemap: Uint8Array): number {
+/** Counts pagemap entries that are present or swapped (bits 63, 62), private (61 clear) and soft-dirty (55). */
+export function countDirtyPages(pagemap: Uint8Array): number {
   let pages = 0;
   for (let at = entryBytes - 1; at < pagemap.length; at += entryBytes) {
     const [top = 0, next = 0] = [pagemap[at], pagemap[at - 1]];
@@ -51,23 +48,23 @@ export function countWritten(pagemap: Uint8Array): number {
   return pages;
 }
 
-/** Returns the memory that was written, in bytes; 0 for a process that has ended. Shared memory does not count. */
-export async function writtenSince(pid: number): Promise<number> {
+/** Excludes shared memory. Returns 0 if the process has exited. */
+export async function dirtyBytesOf(pid: number): Promise<number> {
   try {
     const regions = parseRegions(await readFile(`/proc/${pid}/smaps`, 'latin1'));
     const pagemap = await open(`/proc/${pid}/pagemap`);
     try {
       let bytes = 0;
-      const piece = new Uint8Array(pieceBytes);
+      const chunk = new Uint8Array(chunkBytes);
       for (const { from, to, anonymous } of regions) {
         if (to - from > sparse.bytes && to - from > sparse.times * anonymous) {
           bytes += anonymous;
           continue;
         }
         const end = (to / pageBytes) * entryBytes;
-        for (let at = (from / pageBytes) * entryBytes; at < end; at += pieceBytes) {
-          const { bytesRead } = await pagemap.read(piece, 0, Math.min(pieceBytes, end - at), at);
-          bytes += countWritten(piece.subarray(0, bytesRead)) * pageBytes;
+        for (let at = (from / pageBytes) * entryBytes; at < end; at += chunkBytes) {
+          const { bytesRead } = await pagemap.read(chunk, 0, Math.min(chunkBytes, end - at), at);
+          bytes += countDirtyPages(chunk.subarray(0, bytesRead)) * pageBytes;
         }
       }
       return bytes;

@@ -1,5 +1,4 @@
-// Reads who called mosrun from the kernel's files about the process, so that nobody can claim to be somebody else.
-// proc_pid_status(5), proc_pid_stat(5), proc_pid_limits(5). Pure.
+// Identifies mosrun's caller from /proc, which prevents impersonation. Pure. See proc_pid_status(5), proc_pid_stat(5), proc_pid_limits(5).
 import { isUtf8 } from 'node:buffer';
 import { basename } from 'node:path';
 import { FarmError } from '../../../base/errors.ts';
@@ -7,7 +6,7 @@ import type { Limit } from '../../../cluster/messages/job-spec.ts';
 import { mosrunNames } from '../../../cluster/mosrun-names.ts';
 import { parseProcessStat } from '../criu/processes.ts';
 
-/** The texts of files of /proc/PID, and the targets of links there. They are bytes, read as latin1, because the caller may use another encoding than UTF-8. */
+/** File contents and link targets from /proc/PID, read as latin1 because they may not be UTF-8. */
 export interface ProcessTexts {
   readonly status: string;
   readonly stat: string;
@@ -34,12 +33,11 @@ export interface Caller {
   readonly limits: readonly Limit[];
   readonly environment: readonly string[];
   readonly directory: string;
-  /** The reason why this mosrun can have no job. */
+  /** Why no job can be started for this caller. */
   readonly fault?: FarmError | undefined;
 }
 
-/** Longest text that an error message quotes, in characters. */
-const shownMax = 200;
+const maxQuotedLength = 200;
 
 const resources: Readonly<Record<string, string>> = {
   'Max cpu time': 'cpu',
@@ -60,10 +58,7 @@ const resources: Readonly<Record<string, string>> = {
   'Max realtime timeout': 'rttime',
 };
 
-/**
- * Reads the caller. Throws `FarmError` `job.caller` for a process that is not a mosrun, or that is in a container or sandbox: the job would run outside of it.
- * `own`: the texts of this agent's process. `isAdopted`: the process is any program, or the deputy that such a program has become.
- */
+/** Throws `FarmError` `job.caller` if the process is not mosrun, or is in a container or sandbox. `own` describes the agent's process. `isAdopted` accepts any program or its deputy. */
 export function readCaller(pid: number, texts: ProcessTexts, own: Pick<ProcessTexts, 'status' | 'namespaces'>, isAdopted = false): Caller {
   const status = fields(texts.status);
   const { start, nice: niceness } = parseProcessStat(texts.stat);
@@ -77,11 +72,11 @@ export function readCaller(pid: number, texts: ProcessTexts, own: Pick<ProcessTe
   const [uid] = uids;
   const [gid] = gids;
   if (uid === undefined || gid === undefined || texts.stat === '') throw refused(`process ${pid} cannot be read`);
-  if (uids.some((id) => id !== uid) || gids.some((id) => id !== gid)) throw refused('it runs with the rights of two users');
-  const words = texts.cmdline.replace(/\0$/, '').split('\0');
-  const [name, args] = isAdopted ? ['farm', words] : [basename(words[1] ?? ''), words.slice(2)];
+  if (uids.some((id) => id !== uid) || gids.some((id) => id !== gid)) throw refused('it runs with the privileges of two users');
+  const argv = texts.cmdline.replace(/\0$/, '').split('\0');
+  const [name, args] = isAdopted ? ['farm', argv] : [basename(argv[1] ?? ''), argv.slice(2)];
   if (!isAdopted && !mosrunNames.includes(name)) throw refused(`process ${pid} is not mosrun`);
-  checkWalls(uid, status, texts.namespaces, fields(own.status), own.namespaces);
+  assertNotSandboxed(uid, status, texts.namespaces, fields(own.status), own.namespaces);
   const environment = texts.environ.split('\0').filter((entry) => entry.includes('='));
   return {
     pid,
@@ -96,7 +91,7 @@ export function readCaller(pid: number, texts: ProcessTexts, own: Pick<ProcessTe
     umask: Number.parseInt(status.get('Umask') ?? '0022', 8),
     environment: environment.map(decoded),
     directory: decoded(texts.cwd),
-    fault: foreign('argument', args) ?? foreign('working directory', [texts.cwd]) ?? foreign('variable', environment),
+    fault: encodingError('argument', args) ?? encodingError('working directory', [texts.cwd]) ?? encodingError('variable', environment),
   };
 }
 
@@ -104,17 +99,17 @@ function decoded(bytes: string): string {
   return Buffer.from(bytes, 'latin1').toString();
 }
 
-/** Returns the error for a text that is not UTF-8. A job is described in UTF-8 wherever it goes, so other bytes would reach the program as another name. */
-function foreign(what: 'argument' | 'working directory' | 'variable', all: readonly string[]): FarmError | undefined {
-  const odd = all.find((bytes) => !isUtf8(Buffer.from(bytes, 'latin1')));
-  if (odd === undefined) return undefined;
-  const shown = (what === 'variable' ? odd.slice(0, odd.indexOf('=')) : odd).replace(/[^\x20-\x7e]/g, '?').slice(0, shownMax);
-  const remedy = what === 'variable' ? 'unset it' : 'convmv(1) renames files to UTF-8';
-  return new FarmError('job.caller', `the ${what} ${shown} is not UTF-8, and a job can have no other`, `${remedy}, or start the program without mosrun`);
+/** Returns an error if a string is not UTF-8. Job specs are UTF-8, so other bytes would be corrupted. */
+function encodingError(what: 'argument' | 'working directory' | 'variable', all: readonly string[]): FarmError | undefined {
+  const invalid = all.find((bytes) => !isUtf8(Buffer.from(bytes, 'latin1')));
+  if (invalid === undefined) return undefined;
+  const shown = (what === 'variable' ? invalid.slice(0, invalid.indexOf('=')) : invalid).replace(/[^\x20-\x7e]/g, '?').slice(0, maxQuotedLength);
+  const hint = what === 'variable' ? 'unset it' : 'convmv(1) renames files to UTF-8';
+  return new FarmError('job.caller', `the ${what} ${shown} is not UTF-8, which jobs require`, `${hint}, or start the program without mosrun`);
 }
 
-/** Refuses a caller in a container or sandbox: the agent starts the job, so these walls would not shut in the job. */
-function checkWalls(
+/** The agent starts the job, so it would escape the caller's container or sandbox. */
+function assertNotSandboxed(
   uid: number,
   status: ReadonlyMap<string, string>,
   namespaces: readonly string[],
@@ -122,10 +117,10 @@ function checkWalls(
   ownNamespaces: readonly string[],
 ): void {
   if (namespaces.some((name, index) => name !== ownNamespaces[index])) throw refused('it runs in a container, or its files are not those of the node');
-  for (const wall of ['NoNewPrivs', 'Seccomp']) {
-    if (Number(status.get(wall) ?? 0) > Number(own.get(wall) ?? 0)) throw refused(`it is shut in a sandbox (${wall})`);
+  for (const restriction of ['NoNewPrivs', 'Seccomp']) {
+    if (Number(status.get(restriction) ?? 0) > Number(own.get(restriction) ?? 0)) throw refused(`it runs in a sandbox (${restriction})`);
   }
-  if (uid === 0 && status.get('CapEff') !== own.get('CapEff')) throw refused('it is root without all of root’s rights');
+  if (uid === 0 && status.get('CapEff') !== own.get('CapEff')) throw refused('it is root with reduced capabilities');
 }
 
 function refused(why: string): FarmError {
@@ -145,24 +140,21 @@ export function readLimits(text: string): readonly Limit[] {
   });
 }
 
-/** Kernel file systems: a job has its own ones, or none. */
-const kernelKinds = new Set(
+/** Not inherited: a job mounts its own or has none. */
+const kernelFsTypes = new Set(
   'proc sysfs devtmpfs devpts cgroup cgroup2 mqueue hugetlbfs debugfs tracefs securityfs pstore bpf configfs fusectl autofs binfmt_misc efivarfs nsfs rpc_pipefs'.split(
     ' ',
   ),
 );
 
-/**
- * Returns the mounts below the root that a job sees, parents first, from /proc/self/mountinfo. `without`: paths that are the node's own, such as /hpc, with all
- * below.
- */
+/** Returns a job's submounts from /proc/self/mountinfo, parents first. `without`: node-local subtrees to exclude, such as /hpc. */
 export function jobMounts(mountinfo: string, without: readonly string[]): readonly string[] {
   const below = (path: string, top: string) => path === top || path.startsWith(`${top}/`);
   const found = mountinfo.split('\n').flatMap((line) => {
     const [head = '', tail = ''] = line.split(' - ');
     const path = (head.split(' ')[4] ?? '').replace(/\\([0-7]{3})/g, (_all, digits: string) => String.fromCharCode(Number.parseInt(digits, 8)));
     const [kind = ''] = tail.split(' ');
-    const isHidden = path === '' || path === '/' || kernelKinds.has(kind) || ['/proc', '/sys', '/dev', ...without].some((top) => below(path, top));
+    const isHidden = path === '' || path === '/' || kernelFsTypes.has(kind) || ['/proc', '/sys', '/dev', ...without].some((top) => below(path, top));
     return isHidden ? [] : [path];
   });
   return [...new Set(found)].sort((one, other) => one.split('/').length - other.split('/').length || (one < other ? -1 : 1));

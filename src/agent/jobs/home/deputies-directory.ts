@@ -1,5 +1,4 @@
-// Watches the directory in which each mosrun process, called a deputy, makes one of its own, named by its pid.
-// The file `agent` there tells mosrun which agent takes the deputies.
+// Watches the directory in which each deputy (mosrun process) creates a subdirectory named by its pid. The file `agent` identifies the serving agent.
 
 import { randomUUID } from 'node:crypto';
 import {
@@ -18,24 +17,21 @@ import {
   watch,
 } from 'node:fs';
 import { join } from 'node:path';
-import { sentence, systemCode } from '../../../base/errors.ts';
+import { errorMessage, systemCode } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
 import { statOf } from '../criu/processes.ts';
-import { replaceFile } from '../job/kept-file.ts';
+import { replaceFile } from '../job/state-file.ts';
 
-/** Pause between two looks at all deputies, in milliseconds: inotify does not tell everything about them. */
-const lookInterval = 1000;
+/** inotify does not report every change to a deputy. */
+const pollIntervalMs = 1000;
 
-/** Makes the directory. Throws system errors where that fails. */
-export function makeDeputiesDirectory(directory: string): void {
+/** Throws system errors. */
+export function createDeputiesDirectory(directory: string): void {
   mkdirSync(directory, { recursive: true, mode: 0o755 });
-  chmodSync(directory, 0o1733); // every user makes a directory of his own in it, and cannot list those of others
+  chmodSync(directory, 0o1733); // users can create entries but not list them
 }
 
-/**
- * Removes an entry of such a directory, with the files in it. Its owner may put a symlink in the place of any directory meanwhile, so root walks no tree
- * there: an entry with directories in it only gets a name that is no pid.
- */
+/** Removes an entry and its files. Never recurses, since the owner could swap in a symlink; an entry with subdirectories is renamed to a non-pid instead. */
 export function removeEntry(path: string): void {
   try {
     if (!lstatSync(path).isDirectory()) {
@@ -56,31 +52,28 @@ export function removeEntry(path: string): void {
   }
 }
 
-/**
- * Calls `found` with the name of each deputy's directory: at once, when one is made, and each second, when `look` is called, too. Returns a function that ends
- * the watching.
- */
-export function watchDeputies(directory: string, log: Log, found: (name: string) => void, look = (): void => {}): () => void {
+/** Calls `onFound` for each deputy directory: initially, on creation, and every second along with `onPoll`. Returns a stop function. */
+export function watchDeputies(directory: string, log: Log, onFound: (name: string) => void, onPoll = (): void => {}): () => void {
   const watcher = watch(directory, (_event, name) => {
-    if (name !== null && isPid(name)) found(name);
+    if (name !== null && isPid(name)) onFound(name);
   });
-  const unwatched = (error: unknown): void => log('warn', 'deputy.unwatched', { reason: sentence(error) });
-  watcher.on('error', unwatched); // the looks once a second go on
-  const lookAtAll = (): void => {
+  const logWatchError = (error: unknown): void => log('warn', 'deputy.unwatched', { reason: errorMessage(error) });
+  watcher.on('error', logWatchError); // polling continues
+  const scan = (): void => {
     try {
-      for (const name of existsSync(directory) ? readdirSync(directory) : []) if (isPid(name)) found(name);
-      look();
+      for (const name of existsSync(directory) ? readdirSync(directory) : []) if (isPid(name)) onFound(name);
+      onPoll();
     } catch (error) {
-      unwatched(error); // no descriptors are left, for example: the next look is a second away
+      logWatchError(error); // e.g. out of descriptors; the next poll retries
     }
   };
-  const looks = setInterval(lookAtAll, lookInterval);
+  const pollTimer = setInterval(scan, pollIntervalMs);
   const agentFile = join(directory, 'agent');
   replaceFile(agentFile, `${process.pid} ${statOf('self')?.start}\n`, 0o644);
-  lookAtAll();
+  scan();
   return () => {
     watcher.close();
-    clearInterval(looks);
+    clearInterval(pollTimer);
     rmSync(agentFile, { force: true });
   };
 }

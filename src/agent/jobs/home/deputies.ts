@@ -1,32 +1,31 @@
-// Takes in the deputies of this node: processes of mosrun, and those that adopted programs have left behind.
-// The job of a new deputy is begun (beginning.ts). The job of any other is in the table, and connects by itself (home.ts).
+// Accepts this node's deputies: mosrun processes and those left by adoption. A new deputy's job is started (start-job.ts); a known job reconnects by itself (home.ts).
 
 import { existsSync, mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { FarmError, sentence } from '../../../base/errors.ts';
+import { FarmError, errorMessage } from '../../../base/errors.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { statOf } from '../criu/processes.ts';
 import type { ThisNode } from '../job/this-node.ts';
-import type { BeginningOptions, Fresh } from './beginning.ts';
-import { beginJob } from './beginning.ts';
+import type { StartJobOptions, NewDeputy } from './start-job.ts';
+import { startDeputyJob } from './start-job.ts';
 import type { Caller } from './caller.ts';
-import { makeDeputiesDirectory, removeEntry, watchDeputies } from './deputies-directory.ts';
+import { createDeputiesDirectory, removeEntry, watchDeputies } from './deputies-directory.ts';
 import { callerOf, Deputy } from './deputy.ts';
-import { drainedByDeputy, isShortage } from './deputy-files.ts';
+import { waitForDeputyDrain, isResourceError } from './deputy-files.ts';
 import type { Home } from './home.ts';
 import { lostStatus } from './home.ts';
 import type { HomeJob } from './home-table.ts';
 import { deputyOf, isOfSameProcess, jobIdOf } from './specification.ts';
 
 export const deputiesDirectory = '/run/farm-agent/deputies';
-/** Returns the directory for the deputies of adopted programs. The agent makes their files, and no other user can take their names first. */
+/** Returns the directory for adopted programs' deputies. Only the agent can write it, so users cannot squat on names. */
 export const adoptedDirectory = (deputies = deputiesDirectory): string => join(dirname(deputies), 'adopted');
-/** Most deputies of a node. A user with so many jobs has made a mistake in a loop, and each deputy takes a handful of the agent's descriptors. */
-const deputiesMax = 1000;
-/** Exit status of mosrun itself, for wrong usage and for a job that could not be started. */
-const unable = 2;
+/** Guards against runaway loops: each deputy costs the agent several descriptors. */
+const maxDeputies = 1000;
+/** mosrun's exit status for usage errors and failed starts. */
+const startFailureStatus = 2;
 
-export interface DeputiesOptions extends Omit<BeginningOptions, 'table'> {
+export interface DeputiesOptions extends Omit<StartJobOptions, 'table'> {
   readonly directory: string;
   /** Called when a job that has checkpoints has ended. */
   readonly ended: (job: HomeJob, status: number) => void;
@@ -38,9 +37,9 @@ export class Deputies {
   private readonly home: Home;
   private readonly options: DeputiesOptions;
   private readonly adoptedPath: string;
-  /** The deputies by their pids, which are the names of their directories. */
+  /** Keyed by pid, the directory name. */
   private readonly deputies = new Map<string, Deputy | 'opening'>();
-  /** Deputies that could not be opened, for want of descriptors for example, and that the log has named. */
+  /** Deputies whose failure to open (e.g. out of descriptors) is already logged. */
   private readonly unreadable = new Set<string>();
   private isStopped = false;
   private readonly stopWatchers: readonly (() => void)[];
@@ -50,7 +49,7 @@ export class Deputies {
     this.home = home;
     this.options = options;
     this.adoptedPath = adoptedDirectory(options.directory);
-    makeDeputiesDirectory(options.directory);
+    createDeputiesDirectory(options.directory);
     mkdirSync(this.adoptedPath, { recursive: true, mode: 0o711 });
     for (const id of home.table.known()) {
       const path = this.pathOf(deputyOf(id));
@@ -84,27 +83,27 @@ export class Deputies {
   }
 
   private pathOf(name: string): string {
-    const isEntered = [...this.home.table.jobs.values()].some(({ spec }) => spec.adopted && String(spec.deputy) === name);
-    return join(isEntered || existsSync(join(this.adoptedPath, name)) ? this.adoptedPath : this.options.directory, name);
+    const isRegistered = [...this.home.table.jobs.values()].some(({ spec }) => spec.adopted && String(spec.deputy) === name);
+    return join(isRegistered || existsSync(join(this.adoptedPath, name)) ? this.adoptedPath : this.options.directory, name);
   }
 
   private async accept(name: string): Promise<void> {
     if (this.isStopped || this.deputies.has(name)) return;
     const path = this.pathOf(name);
-    /** True if the process is being adopted now, and this directory is one that somebody else has made in its name. */
+    /** True if the process is being adopted and another user created this directory under its pid. */
     const isImpostor = (): boolean => this.pathOf(name) !== path;
-    // inotify also tells when a directory is gone.
+    // inotify also reports deletions.
     if (!existsSync(path)) return;
     this.deputies.set(name, 'opening');
     try {
-      await drainedByDeputy(path, () => this.isStopped || isImpostor());
+      await waitForDeputyDrain(path, () => this.isStopped || isImpostor());
       if (this.isStopped) return;
       const caller = await callerOf(Number(name), dirname(path) === this.adoptedPath);
-      if (isImpostor()) throw new FarmError('job.files', `process ${name} is no mosrun`);
+      if (isImpostor()) throw new FarmError('job.files', `process ${name} is not mosrun`);
       const deputy = this.open(path, caller);
       this.deputies.set(name, deputy);
       this.unreadable.delete(name);
-      if (this.deputies.size > deputiesMax) deputy.end(unable, new FarmError('job.many', `this node has ${deputiesMax} jobs already`));
+      if (this.deputies.size > maxDeputies) deputy.end(startFailureStatus, new FarmError('job.many', `this node has ${maxDeputies} jobs already`));
     } catch (error) {
       this.deputies.delete(name);
       this.refuse(name, path, error);
@@ -115,12 +114,12 @@ export class Deputies {
     const id = jobIdOf(this.node.self, caller);
     const deputy = new Deputy(path, caller, {
       ready: (streams, window) => {
-        this.begin(deputy, { id, caller, streams, window }).catch((error: unknown) => {
-          if (this.isStopped) return; // the job may have begun all the same: the next agent waits for it
-          const known = error instanceof FarmError ? error : new FarmError('job.fault', sentence(error));
+        this.startOrResume(deputy, { id, caller, streams, window }).catch((error: unknown) => {
+          if (this.isStopped) return; // the job may have started anyway; the next agent waits for it
+          const known = error instanceof FarmError ? error : new FarmError('job.fault', errorMessage(error));
           this.node.log('warn', 'job.failed', { job: id, code: known.code, reason: known.message });
-          deputy.end(unable, known);
-          this.home.drop(id, { status: unable, why: known.message });
+          deputy.end(startFailureStatus, known);
+          this.home.drop(id, { status: startFailureStatus, why: known.message });
         });
       },
       stopped: (isStopped) => {
@@ -134,20 +133,20 @@ export class Deputies {
         this.deputies.delete(String(caller.pid));
         this.abandonAll(String(caller.pid));
       },
-      fault: (reason) => this.node.log('warn', 'job.streams', { job: id, reason }),
+      onError: (reason) => this.node.log('warn', 'job.streams', { job: id, reason }),
     });
     return deputy;
   }
 
-  private async begin(deputy: Deputy, fresh: Fresh): Promise<void> {
+  private async startOrResume(deputy: Deputy, fresh: NewDeputy): Promise<void> {
     const { id, window } = fresh;
     const last = this.home.table.last(id);
     if (last !== undefined) return deputy.end(last.status, last.why === undefined ? undefined : new FarmError('job.lost', last.why));
     this.home.deputies.set(id, deputy);
     const left = this.home.table.left(id);
-    if (left !== undefined) deputy.streams?.goOn(left);
+    if (left !== undefined) deputy.streams?.restoreState(left);
     const known = [...this.home.table.jobs.keys()].find((old) => isOfSameProcess(old, id));
-    if (known === undefined) await beginJob(this.node, fresh, { ...this.options, table: this.home.table }, () => this.isStopped);
+    if (known === undefined) await startDeputyJob(this.node, fresh, { ...this.options, table: this.home.table }, () => this.isStopped);
     else if (known !== id) {
       this.home.table.remove(known); // the job's program has run already
       this.home.giveUp(id, `this node is number ${this.node.self} now, and was another when it began`);
@@ -160,27 +159,27 @@ export class Deputies {
     this.home.drop(id, { status });
   }
 
-  /** Removes a directory without a deputy: it was left over, or is not what it should be. After a shortage the next look, in a second, tries again. */
+  /** Removes a stale or invalid deputy directory. Resource shortages are retried on the next poll. */
   private refuse(name: string, path: string, error: unknown): void {
-    if (isShortage(error)) {
-      if (!this.unreadable.has(name)) this.node.log('warn', 'deputy.unreadable', { file: path, reason: sentence(error) });
+    if (isResourceError(error)) {
+      if (!this.unreadable.has(name)) this.node.log('warn', 'deputy.unreadable', { file: path, reason: errorMessage(error) });
       this.unreadable.add(name);
       return;
     }
-    this.node.log('warn', 'deputy.refused', { file: path, reason: sentence(error) });
+    this.node.log('warn', 'deputy.refused', { file: path, reason: errorMessage(error) });
     const isOwn = this.pathOf(name) === path;
     removeEntry(path);
     if (isOwn) this.abandonAll(name);
   }
 
-  /** Forgets a job whose deputy has ended unseen. The job hears that nobody waits for it as it connects its streams. */
+  /** Forgets a job whose deputy has vanished. The job is rejected when it reconnects its streams. */
   private abandon(id: JobId): void {
     if (this.home.table.jobs.has(id)) this.node.log('warn', 'job.forsaken', { job: id });
     this.finish(id, lostStatus);
-    this.home.table.remove(id); // nobody is left to hear of its end
+    this.home.table.remove(id); // no deputy remains to collect the exit status
   }
 
-  /** Forgets the jobs of a deputy that has ended. A connected job stays known until it has ended, too: the order to end may have a long way. */
+  /** Forgets an exited deputy's jobs. Connected jobs stay until they exit, since the kill request may be slow to arrive. */
   private abandonAll(name: string): void {
     for (const id of this.home.table.known()) if (deputyOf(id) === name && !this.home.deputies.has(id)) this.abandon(id);
   }
@@ -190,6 +189,6 @@ export class Deputies {
   }
 
   private poll(): void {
-    for (const deputy of this.opened()) deputy.look();
+    for (const deputy of this.opened()) deputy.poll();
   }
 }

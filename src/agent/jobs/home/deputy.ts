@@ -1,33 +1,32 @@
-// Talks with one deputy, the process of a mosrun: reads its reports, and tells it how its job ended.
-// A deputy outlives agents.
+// The agent's connection to one deputy (mosrun process): reads its messages and delivers the job's exit status. Deputies survive agent restarts.
 import { readFileSync, readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createInterface, type Interface } from 'node:readline';
-import { type FarmError, sentence } from '../../../base/errors.ts';
+import { type FarmError, errorMessage } from '../../../base/errors.ts';
 import type { StreamKind, Window } from '../../../cluster/messages/job-spec.ts';
 import type { Ended } from '../../../cluster/messages/streams.ts';
-import { endProcess } from '../criu/body.ts';
-import { isInFront, statOf, textNow } from '../criu/processes.ts';
-import type { HomeStreamsState } from '../job/kept-streams.ts';
+import { killIfAlive } from '../criu/job-resources.ts';
+import { isInForeground, statOf, readTextOrEmpty } from '../criu/processes.ts';
+import type { HomeStreamsState } from '../job/saved-streams.ts';
 import { HomeStreams } from '../streams/home-streams.ts';
 import { type Caller, readCaller } from './caller.ts';
 import { removeEntry } from './deputies-directory.ts';
 import { openDeputyFiles } from './deputy-files.ts';
 
-/** Signals that a deputy passes on to its job; only the kernel sends the others. */
-const passed = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2', 'SIGTSTP', 'SIGCONT', 'SIGWINCH'] as const;
-/** Longest line that a deputy sends, in characters. A longer one does not come from mosrun and is ignored. */
-const lineMax = 80;
+/** Other signals come only from the kernel. */
+const forwardedSignals = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2', 'SIGTSTP', 'SIGCONT', 'SIGWINCH'] as const;
+/** Longer lines cannot come from mosrun and are ignored. */
+const maxLineLength = 80;
 
 export interface DeputyEvents {
   readonly ready: (streams: StreamKind, window: Window | undefined) => void;
-  /** Called when the job was stopped or continued, by a signal of its user or by a key that he typed. */
+  /** Called when a signal or keystroke stops or continues the job. */
   readonly stopped: (isStopped: boolean) => void;
-  /** Called when the job has ended, and the deputy knows how. */
+  /** Called once the exit status has been passed to the deputy. */
   readonly ended: (ended: Ended) => void;
   /** Called when the process is gone, whether the job has ended or not. */
   readonly gone: () => void;
-  readonly fault: (why: string) => void;
+  readonly onError: (why: string) => void;
 }
 
 /** The agent's connection to a deputy. The constructor throws `FarmError` `job.files`. */
@@ -53,7 +52,7 @@ export class Deputy {
     this.events = events;
     this.files = openDeputyFiles(directory, caller.uid);
     this.lines = createInterface({ input: this.files.control, crlfDelay: Number.POSITIVE_INFINITY });
-    this.lines.on('line', (line) => (line.length > lineMax ? undefined : this.handleLine(line.split(' '))));
+    this.lines.on('line', (line) => (line.length > maxLineLength ? undefined : this.handleLine(line.split(' '))));
     this.files.control.on('close', () => this.handleExit());
   }
 
@@ -65,47 +64,47 @@ export class Deputy {
     return this.homeStreams;
   }
 
-  /** Ends the deputy with this status. The message of `error` goes to its standard error. */
+  /** Makes the deputy exit with `status`, printing `error` to its stderr. */
   end(status: number, error?: FarmError): void {
     if (this.isFinished) return;
     const pipes = this.files.settle();
     const stream = pipes.errors ?? pipes.output;
     this.homeStreams?.close();
     if (error !== undefined && !stream.destroyed)
-      stream.write(`${this.caller.name}: ${sentence(error)}\n${error.hint === undefined ? '' : `  ${error.hint}\n`}`);
+      stream.write(`${this.caller.name}: ${errorMessage(error)}\n${error.hint === undefined ? '' : `  ${error.hint}\n`}`);
     this.finish(status);
   }
 
-  /** Checks if the deputy lives, and if it has come to the foreground. */
-  look(): void {
+  /** Checks whether the deputy has exited, stopped or come to the foreground. */
+  poll(): void {
     const stat = statOf(this.caller.pid);
     if (stat?.start !== this.caller.start) {
-      // The FIFOs of a deputy that was never ready do not end with it.
+      // A deputy that exits before `ready` causes no EOF.
       this.files.control.destroy();
       this.handleExit();
       return;
     }
     this.forwardSigstop(stat.state === 'T');
-    if (!this.awaitsForeground || !isInFront(stat)) return;
+    if (!this.awaitsForeground || !isInForeground(stat)) return;
     this.awaitsForeground = false;
     this.sendSignal('SIGCONT');
   }
 
-  /** Leaves the deputy to the next agent. Returns the state of the streams for that agent, or undefined if nothing has been read from the deputy. */
+  /** Detaches from the deputy. Returns the stream state for the next agent, or undefined if nothing was read. */
   async leave(): Promise<HomeStreamsState | undefined> {
     const left = this.isFinished ? undefined : await this.homeStreams?.leave(() => this.close());
     this.close();
     return left;
   }
 
-  private handleLine([word, ...words]: readonly string[]): void {
-    if (word === 'ready' && this.homeStreams === undefined) this.handleReady(words);
+  private handleLine([word, ...args]: readonly string[]): void {
+    if (word === 'ready' && this.homeStreams === undefined) this.handleReady(args);
     else if (word === 'background') this.awaitsForeground = true;
     else if (word === 'size') {
-      const window = windowOf(words);
+      const window = windowOf(args);
       if (window !== undefined) this.homeStreams?.control({ window });
     } else if (word === 'signal') {
-      const signal = passed.find((name) => name === `SIG${words[0]}`);
+      const signal = forwardedSignals.find((name) => name === `SIG${args[0]}`);
       if (signal === undefined) return;
       this.homeStreams?.control({ signal });
       if (signal === 'SIGTSTP' || signal === 'SIGCONT') this.setStopped(signal === 'SIGTSTP');
@@ -117,10 +116,7 @@ export class Deputy {
     this.events.stopped(now);
   }
 
-  /**
-   * Passes on SIGSTOP, which cannot be trapped, so the deputy does not report it. A deputy that stops itself has reported that before; by the second look the
-   * report has been read.
-   */
+  /** The deputy cannot trap SIGSTOP, so detect it by polling. Waiting for a second poll lets the report of a self-stopped deputy arrive first. */
   private forwardSigstop(isDeputyStopped: boolean): void {
     if (isDeputyStopped && this.wasDeputyStopped && !this.isStopped && this.homeStreams !== undefined) {
       this.homeStreams.control({ signal: 'SIGSTOP' });
@@ -140,7 +136,7 @@ export class Deputy {
         this.finish(ended.status);
         this.events.ended(ended);
       },
-      onFault: this.events.fault,
+      onProtocolError: this.events.onError,
     });
     this.events.ready(kind, windowOf(size));
   }
@@ -156,7 +152,7 @@ export class Deputy {
     this.isDisconnected = true;
     this.lines.close();
     removeEntry(this.directory);
-    // The job ends with its deputy: nobody is left to hear of it.
+    // The job dies with its deputy.
     if (!this.isFinished) this.homeStreams?.control({ signal: 'SIGKILL' });
     this.events.gone();
   }
@@ -168,9 +164,9 @@ export class Deputy {
     return this.unreadInput;
   }
 
-  /** Sends a signal to the process, unless its pid belongs to another process by now. */
+  /** Does nothing if the pid has been reused. */
   private sendSignal(signal: NodeJS.Signals): void {
-    if (statOf(this.caller.pid)?.start === this.caller.start) endProcess(this.caller.pid, signal);
+    if (statOf(this.caller.pid)?.start === this.caller.start) killIfAlive(this.caller.pid, signal);
   }
 }
 
@@ -181,10 +177,10 @@ function windowOf([rows = '', columns = '']: readonly string[]): Window | undefi
 
 /** Throws `FarmError` `job.caller`, and a system error where the process is gone. */
 export async function callerOf(pid: number, isAdopted: boolean): Promise<Caller> {
-  // Only these two files can wait for a page from the server. The others are read synchronously, at a tenth of the cost.
+  // Only these two files can block on a page fault. The others are read synchronously, at a tenth of the cost.
   const [cmdline = '', environ = ''] = await Promise.all(['cmdline', 'environ'].map((name) => readFile(`/proc/${pid}/${name}`, 'latin1')));
   const [status = '', stat = '', limits = ''] = ['status', 'stat', 'limits'].map((name) => readFileSync(`/proc/${pid}/${name}`, 'latin1'));
-  const spacesOf = (of: number | 'self') => ['mnt', 'user'].map((name) => readlinkSync(`/proc/${of}/ns/${name}`));
-  const texts = { status, stat, limits, cmdline, environ, cwd: readlinkSync(`/proc/${pid}/cwd`, 'latin1'), namespaces: spacesOf(pid) };
-  return readCaller(pid, texts, { status: textNow('/proc/self/status'), namespaces: spacesOf('self') }, isAdopted);
+  const namespacesOf = (of: number | 'self') => ['mnt', 'user'].map((name) => readlinkSync(`/proc/${of}/ns/${name}`));
+  const texts = { status, stat, limits, cmdline, environ, cwd: readlinkSync(`/proc/${pid}/cwd`, 'latin1'), namespaces: namespacesOf(pid) };
+  return readCaller(pid, texts, { status: readTextOrEmpty('/proc/self/status'), namespaces: namespacesOf('self') }, isAdopted);
 }

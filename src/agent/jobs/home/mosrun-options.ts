@@ -1,32 +1,32 @@
 // Reads the arguments of mosrun and its wrappers, as mosrun(1) of openMosix describes them. Pure.
 import { FarmError } from '../../../base/errors.ts';
-import { optionsIn } from '../../../base/letter-options.ts';
-import { nodeIdMax } from '../../../cluster/map/map.ts';
+import { parseShortOptions } from '../../../base/short-options.ts';
+import { maxNodeId } from '../../../cluster/map/map.ts';
 import { type NamedNode, nodeNamed } from '../../../cluster/map/node-names.ts';
-import type { Wishes } from '../../../cluster/messages/luggage.ts';
+import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
 import { wrappers } from '../../../cluster/mosrun-names.ts';
 
-/** The place where a job begins. `here`: its home. `best`: the node that the cluster's rules choose. `one`: one of these nodes, by chance. */
-export type Place = { readonly kind: 'here' } | { readonly kind: 'best' } | { readonly kind: 'one'; readonly nodes: readonly number[] };
+/** Where a job starts. `here`: its home node. `best`: the balancer's choice. `one`: a random one of `nodes`. */
+export type Placement = { readonly kind: 'here' } | { readonly kind: 'best' } | { readonly kind: 'one'; readonly nodes: readonly number[] };
 
-export interface Run {
+export interface MosrunCommand {
   readonly args: readonly [string, ...string[]];
-  /** The id of a job that is to be restored from its last checkpoint, in place of a program. */
+  /** Id of a job to restore from its last checkpoint instead of running a program. */
   readonly restore: string | undefined;
-  /** The program's argv[0], if it is another word than the program's path. */
+  /** argv[0], if different from the program's path. */
   readonly name: string | undefined;
-  readonly place: Place;
+  readonly place: Placement;
   /** True if the job may run anywhere when it cannot run at `place`. */
   readonly force: boolean;
   /** True after --portable. */
   readonly portable?: true;
-  readonly options: Wishes;
+  readonly options: JobOptions;
 }
 
-/** Thousandths of a job's statistics that are kept, for -n, -s and -f: openMosix's values, as in src/cluster/balancing/job.ts. -n keeps all. */
-const keeps = { n: 1000, s: 975, f: 926 } as const;
-const minutesMax = 7 * 24 * 60;
-const secondsMax = 3600;
+/** Share of a job's statistics retained per decay step, for -n, -s and -f. openMosix's values, as in src/cluster/balancing/job.ts. */
+const decayPerMille = { n: 1000, s: 975, f: 926 } as const;
+const maxCheckpointMinutes = 7 * 24 * 60;
+const maxDecaySeconds = 3600;
 
 const usages: Readonly<Record<string, string>> = {
   mosrun:
@@ -36,12 +36,12 @@ const usages: Readonly<Record<string, string>> = {
   runon: 'runon ID [-F] [-z] PROGRAM [ARGUMENT...]',
 };
 
-/** Returns the nodes of the map. It is called only for a name, because a map can be long. */
+/** Called only to resolve a name, because maps can be large. */
 export type MapNodes = () => readonly NamedNode[];
 
-interface Said {
+interface ParsedOptions {
   readonly nodes: MapNodes;
-  place?: Place;
+  place?: Placement;
   fixed: boolean;
   force: boolean;
   lock?: boolean;
@@ -54,11 +54,8 @@ interface Said {
   portable?: true;
 }
 
-/**
- * The letters without a value, each with what it says. -k keeps a lock, and at the start of a job there is none. openMosix's -e, -E, -r and -R say what becomes
- * of a process' statistics at execve and fork: a job is a whole process tree, and has one.
- */
-const flags: Readonly<Record<string, Partial<Said>>> = {
+/** Options without a value. -k keeps the lock state, initially unlocked. openMosix's -e, -E, -r and -R control statistics across execve and fork; they are ignored because a job has one set for its whole process tree. */
+const flags: Readonly<Record<string, Partial<ParsedOptions>>> = {
   F: { force: true },
   l: { lock: false },
   L: { lock: true },
@@ -66,34 +63,34 @@ const flags: Readonly<Record<string, Partial<Said>>> = {
   c: { hint: 'cpu' },
   i: { hint: 'io' },
   z: { named: true },
-  n: { keep: keeps.n },
-  s: { keep: keeps.s },
-  f: { keep: keeps.f },
+  n: { keep: decayPerMille.n },
+  s: { keep: decayPerMille.s },
+  f: { keep: decayPerMille.f },
   e: {},
   E: {},
   r: {},
   R: {},
 };
 
-const valued: Readonly<Record<string, (said: Said, value: string) => void>> = {
-  j: (said, value) => toPlace(said, { kind: 'one', nodes: nodeList(value, said.nodes) }, true),
-  t(said, value) {
-    said.interval = whole('-t', value, 1, secondsMax, 'seconds');
+const valueOptions: Readonly<Record<string, (parsed: ParsedOptions, value: string) => void>> = {
+  j: (parsed, value) => setPlacement(parsed, { kind: 'one', nodes: nodeList(value, parsed.nodes) }, true),
+  t(parsed, value) {
+    parsed.interval = parseInteger('-t', value, 1, maxDecaySeconds, 'seconds');
   },
-  d(said, value) {
-    said.keep = whole('-d', value, 0, 1000, 'thousandths that are kept');
+  d(parsed, value) {
+    parsed.keep = parseInteger('-d', value, 0, 1000, 'thousandths that are kept');
   },
-  A(said, value) {
-    said.checkpoint = whole('-A', value, 1, minutesMax, 'minutes');
+  A(parsed, value) {
+    parsed.checkpoint = parseInteger('-A', value, 1, maxCheckpointMinutes, 'minutes');
   },
-  R(said, value) {
-    if (!/^\d{1,10}-\d{1,10}-\d{1,20}$/.test(value)) throw wrong(`-R wants the id of a job, as farm job list shows it, not "${shown(value)}"`);
-    said.restore = value;
+  R(parsed, value) {
+    if (!/^\d{1,10}-\d{1,10}-\d{1,20}$/.test(value)) throw usageError(`-R requires a job id from farm job list, not "${shown(value)}"`);
+    parsed.restore = value;
   },
 };
 
-/** Reads the arguments of a mosrun that was called by `name`. Throws `FarmError` `usage`. */
-export function parseMosrun(name: string, args: readonly string[], nodes: MapNodes): Run {
+/** Parses the arguments of mosrun invoked as `name`. Throws `FarmError` `usage`. */
+export function parseMosrun(name: string, args: readonly string[], nodes: MapNodes): MosrunCommand {
   const usage = usages[name] ?? `${name} [-h|-ID] [-z] PROGRAM [ARGUMENT...]`;
   try {
     return parse(name, args, nodes);
@@ -103,80 +100,80 @@ export function parseMosrun(name: string, args: readonly string[], nodes: MapNod
   }
 }
 
-function parse(name: string, args: readonly string[], nodes: MapNodes): Run {
-  const said: Said = { nodes, fixed: false, force: false, named: false };
-  const words = [...args];
-  if (name === 'runon') toPlace(said, { kind: 'one', nodes: [nodeOf(words.shift() ?? '', nodes)] }, true);
-  for (const word of wrappers[name] ?? []) readOption(said, word, []);
-  for (let word = words[0]; word !== undefined && /^-./.test(word); word = words[0]) {
-    words.shift();
-    if (word === '--') break;
-    readOption(said, word, words);
+function parse(name: string, args: readonly string[], nodes: MapNodes): MosrunCommand {
+  const parsed: ParsedOptions = { nodes, fixed: false, force: false, named: false };
+  const argv = [...args];
+  if (name === 'runon') setPlacement(parsed, { kind: 'one', nodes: [nodeOf(argv.shift() ?? '', nodes)] }, true);
+  for (const arg of wrappers[name] ?? []) readOption(parsed, arg, []);
+  for (let arg = argv[0]; arg !== undefined && /^-./.test(arg); arg = argv[0]) {
+    argv.shift();
+    if (arg === '--') break;
+    readOption(parsed, arg, argv);
   }
-  const [program, ...rest] = said.restore === undefined ? words : [said.restore, ...words];
-  if (said.restore !== undefined && (words.length > 0 || said.named || said.place !== undefined)) {
-    throw wrong('-R stands alone: the job is made again with what it was started with');
+  const [program, ...rest] = parsed.restore === undefined ? argv : [parsed.restore, ...argv];
+  if (parsed.restore !== undefined && (argv.length > 0 || parsed.named || parsed.place !== undefined)) {
+    throw usageError('-R stands alone: the job is restored with its original options');
   }
-  if (program === undefined || program === '') throw wrong('name a program');
-  const argv0 = said.named ? rest.shift() : undefined;
-  if (said.named && argv0 === undefined) throw wrong('-z wants the name that the program gets after the program');
-  const { restore, place = { kind: 'here' }, force, portable } = said;
-  return { args: [program, ...rest], restore, name: argv0, place, force, options: chosen(said), ...(portable && { portable }) };
+  if (program === undefined || program === '') throw usageError('name a program');
+  const argv0 = parsed.named ? rest.shift() : undefined;
+  if (parsed.named && argv0 === undefined) throw usageError('-z requires the argv[0] name after the program');
+  const { restore, place = { kind: 'here' }, force, portable } = parsed;
+  return { args: [program, ...rest], restore, name: argv0, place, force, options: toJobOptions(parsed), ...(portable && { portable }) };
 }
 
-/** Returns true for a letter with a value. -R is two options: openMosix's without one, and farm's with the id of a job. */
+/** -R is ambiguous: openMosix's takes no value, farm's takes a job id. */
 function takesValue(letter: string, value: string | undefined): boolean {
-  return letter === 'R' ? value !== undefined && /^\d[\d-]*$/.test(value) : Object.hasOwn(valued, letter);
+  return letter === 'R' ? value !== undefined && /^\d[\d-]*$/.test(value) : Object.hasOwn(valueOptions, letter);
 }
 
-/** Reads the options in `word`. `rest`: the words after it, for the value of its last letter. */
-function readOption(said: Said, word: string, rest: string[]): void {
-  if (word === '--portable') {
-    said.portable = true;
+/** Parses one option cluster. Its last letter may take a value from `rest`. */
+function readOption(parsed: ParsedOptions, arg: string, rest: string[]): void {
+  if (arg === '--portable') {
+    parsed.portable = true;
     return;
   }
-  const id = /^-(\d*)/.exec(word)?.[1] ?? '';
-  if (id !== '') toPlace(said, { kind: 'one', nodes: [nodeId(id)] }, true);
-  for (const { letter, value } of optionsIn(`-${word.slice(1 + id.length)}`, rest, takesValue)) {
-    if (/\d/.test(letter)) throw wrong(`"${shown(word)}" is no node: write -ID first, or -jNAME`);
-    if (value !== undefined) valued[letter]?.(said, value);
-    else if (letter !== 'R' && Object.hasOwn(valued, letter)) throw wrong(`-${letter} wants a value`);
-    else readFlag(said, letter);
+  const id = /^-(\d*)/.exec(arg)?.[1] ?? '';
+  if (id !== '') setPlacement(parsed, { kind: 'one', nodes: [nodeId(id)] }, true);
+  for (const { letter, value } of parseShortOptions(`-${arg.slice(1 + id.length)}`, rest, takesValue)) {
+    if (/\d/.test(letter)) throw usageError(`"${shown(arg)}" is not a node: write -ID first, or -jNAME`);
+    if (value !== undefined) valueOptions[letter]?.(parsed, value);
+    else if (letter !== 'R' && Object.hasOwn(valueOptions, letter)) throw usageError(`-${letter} requires a value`);
+    else readFlag(parsed, letter);
   }
 }
 
-function chosen({ place, force, lock, fixed, hint, keep, interval, checkpoint }: Said): Wishes {
+function toJobOptions({ place, force, lock, fixed, hint, keep, interval, checkpoint }: ParsedOptions): JobOptions {
   return {
     locked: lock ?? fixed,
     allowed: place?.kind === 'one' && place.nodes.length > 1 && !force ? place.nodes : undefined,
     hint,
-    decay: keep === undefined && interval === undefined ? undefined : { keep: keep ?? keeps.s, interval },
+    decay: keep === undefined && interval === undefined ? undefined : { keep: keep ?? decayPerMille.s, interval },
     checkpoint,
   };
 }
 
-function readFlag(said: Said, letter: string): void {
-  if (letter === 'h' || letter === 'b') toPlace(said, { kind: letter === 'h' ? 'here' : 'best' }, letter === 'h');
-  else if (Object.hasOwn(flags, letter)) Object.assign(said, flags[letter]);
-  else throw wrong(`-${letter.replace(/[^\x21-\x7e]/, '?')} is no option`);
+function readFlag(parsed: ParsedOptions, letter: string): void {
+  if (letter === 'h' || letter === 'b') setPlacement(parsed, { kind: letter === 'h' ? 'here' : 'best' }, letter === 'h');
+  else if (Object.hasOwn(flags, letter)) Object.assign(parsed, flags[letter]);
+  else throw usageError(`-${letter.replace(/[^\x21-\x7e]/, '?')} is not an option`);
 }
 
-function toPlace(said: Said, place: Place, fixed: boolean): void {
-  // The same place may be said twice: runhome -h.
-  if (said.place !== undefined && JSON.stringify(said.place) !== JSON.stringify(place)) throw wrong('say one place: -h, -ID, -jLIST or -b');
-  said.place = place;
-  said.fixed = fixed;
+function setPlacement(parsed: ParsedOptions, place: Placement, fixed: boolean): void {
+  // Repeating the same placement is allowed: runhome -h.
+  if (parsed.place !== undefined && JSON.stringify(parsed.place) !== JSON.stringify(place)) throw usageError('specify only one of -h, -ID, -jLIST or -b');
+  parsed.place = place;
+  parsed.fixed = fixed;
 }
 
 /** Reads ids, ranges of ids, and names: 1-3,7,gpu2. */
 function nodeList(text: string, known: MapNodes): readonly number[] {
   const nodes = new Set<number>();
   for (const part of text.split(',')) {
-    if (part === '') throw wrong(`"${shown(text)}" is no list of nodes: write ids, ranges and names, 1-3,7,n9`);
+    if (part === '') throw usageError(`"${shown(text)}" is not a list of nodes: write ids, ranges and names, 1-3,7,n9`);
     const [, first, last] = /^(\d{1,5})-(\d{1,5})$/.exec(part) ?? [];
     const from = first === undefined ? nodeOf(part, known) : nodeId(first);
     const to = last === undefined ? from : nodeId(last);
-    if (to < from) throw wrong(`the range ${part} goes down`);
+    if (to < from) throw usageError(`the range ${part} is descending`);
     for (let id = from; id <= to; id += 1) nodes.add(id);
   }
   return [...nodes];
@@ -186,26 +183,26 @@ function nodeList(text: string, known: MapNodes): readonly number[] {
 function nodeOf(text: string, known: MapNodes): number {
   if (/^\d*$/.test(text)) return nodeId(text);
   const found = nodeNamed(known(), text);
-  if (found === undefined) throw wrong(`no node of the map is "${shown(text)}"; setpe -r lists the map`);
+  if (found === undefined) throw usageError(`no node of the map is "${shown(text)}"; setpe -r lists the map`);
   return found.id;
 }
 
 function nodeId(text: string): number {
   const id = /^\d{1,5}$/.test(text) ? Number(text) : 0;
-  if (id >= 1 && id <= nodeIdMax) return id;
-  throw wrong(`"${shown(text)}" is no node's id`);
+  if (id >= 1 && id <= maxNodeId) return id;
+  throw usageError(`"${shown(text)}" is not a node id`);
 }
 
-function whole(option: string, text: string, least: number, most: number, what: string): number {
+function parseInteger(option: string, text: string, min: number, max: number, what: string): number {
   const value = /^\d{1,6}$/.test(text) ? Number(text) : -1;
-  if (value >= least && value <= most) return value;
-  throw wrong(`${option} wants ${least} to ${most} ${what}, not "${shown(text)}"`);
+  if (value >= min && value <= max) return value;
+  throw usageError(`${option} requires ${min} to ${max} ${what}, not "${shown(text)}"`);
 }
 
 function shown(text: string): string {
   return text.replace(/[^\x20-\x7e]/g, '?').slice(0, 60);
 }
 
-function wrong(message: string): FarmError {
+function usageError(message: string): FarmError {
   return new FarmError('usage', message);
 }

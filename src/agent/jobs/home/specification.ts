@@ -1,12 +1,12 @@
-// Describes a new job, from what the kernel says of its mosrun process, proc(5), and what its node adds.
+// Builds a new job's id and spec from its mosrun process (proc(5)) and its home node.
 
-import { portableTunables } from '../../../cluster/instructions.ts';
+import { portableTunables } from '../../../cluster/cpu-features.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import { bootId } from '../locks/service.ts';
 import type { Caller } from './caller.ts';
 
-/** Returns digits of this boot's id, random(4): a process of the next boot may have the same pid and the same start, and checkpoints are kept for longer. */
+/** Digits of the boot id (random(4)) keep job ids unique: pid and start time can repeat after a reboot, and checkpoints outlive it. */
 function bootDigits(): string {
   return String(Number.parseInt(bootId().slice(0, 8), 16) % 1e6).padStart(6, '0');
 }
@@ -16,7 +16,7 @@ export function jobIdOf(home: number, { pid, start }: Pick<Caller, 'pid' | 'star
   return `${home}-${pid}-${start}${bootDigits()}`;
 }
 
-/** Returns true if an id of this home was given since the machine was booted. */
+/** Returns true if this home node issued the id during the current boot. */
 export function isOfThisBoot(id: JobId): boolean {
   return id.endsWith(bootDigits());
 }
@@ -26,7 +26,7 @@ export function deputyOf(id: JobId): string {
   return id.split('-')[1] ?? '';
 }
 
-/** Returns true if both ids come from the same mosrun process, even if its node had another number for one of them. */
+/** Returns true if both ids belong to the same mosrun process, ignoring the node number. */
 export function isOfSameProcess(one: JobId, other: JobId): boolean {
   const process = (id: JobId) => id.slice(id.indexOf('-'));
   return process(one) === process(other);
@@ -34,17 +34,17 @@ export function isOfSameProcess(one: JobId, other: JobId): boolean {
 
 export type HomeFacts = Pick<JobSpec, 'home' | 'hostname' | 'mounts' | 'image'>;
 
-export function specOf(
-  { caller, ...shown }: Pick<JobSpec, 'id' | 'streams' | 'window'> & { readonly caller: Caller },
+export function buildJobSpec(
+  { caller, ...base }: Pick<JobSpec, 'id' | 'streams' | 'window'> & { readonly caller: Caller },
   { args, name, portable }: Pick<JobSpec, 'args' | 'name' | 'portable'>,
-  at: HomeFacts,
+  homeFacts: HomeFacts,
 ): JobSpec {
   const { pid: deputy, uid, gid, groups, umask, niceness, limits, directory } = caller;
-  const environment = [...(portable ? withPortableTunables(caller.environment) : caller.environment), `FARM_JOB=${shown.id}`];
-  return { ...at, ...shown, deputy, args, name, environment, directory, umask, uid, gid, groups, niceness, limits, portable };
+  const environment = [...(portable ? withPortableTunables(caller.environment) : caller.environment), `FARM_JOB=${base.id}`];
+  return { ...homeFacts, ...base, deputy, args, name, environment, directory, umask, uid, gid, groups, niceness, limits, portable };
 }
 
-/** The user's own tunables stay; of two values for one tunable glibc takes the last. */
+/** Appends to the user's tunables; glibc uses the last value of each. */
 function withPortableTunables(environment: readonly string[]): readonly string[] {
   const name = 'GLIBC_TUNABLES=';
   const own = environment.find((entry) => entry.startsWith(name));

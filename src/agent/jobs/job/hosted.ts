@@ -1,75 +1,72 @@
-// The one record that a node keeps of each job that it runs: needs, past nodes, obstacles, and what the job's home has been told and has asked for.
+// The record of a job running on this node: resource use, history, migration blockers, and exchanges with its home node.
 
-import { FarmError, sentence } from '../../../base/errors.ts';
-import { decayed, decayKeeps, type Job } from '../../../cluster/balancing/job.ts';
-import type { Obstacle } from '../../../cluster/messages/jobs.ts';
-import { type Luggage, leftMax } from '../../../cluster/messages/luggage.ts';
+import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { decayed, decayFactors, type Job } from '../../../cluster/balancing/job.ts';
+import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
+import { type JobMetadata, maxNodeHistory } from '../../../cluster/messages/job-metadata.ts';
 import { usesXsave } from '../../../cluster/xsave.ts';
-import type { CheckpointState } from './due.ts';
-import type { Attached, RunningJob, Usage } from './types.ts';
+import type { CheckpointState } from './checkpoint-schedule.ts';
+import type { AttachedStreams, RunningJob, Usage } from './types.ts';
 
-/** Shortest and longest pause after a failed move, in milliseconds. The pause doubles with each failure. */
-const retryFirst = 5000;
-const retryMax = 600_000;
+/** Bounds of the exponential backoff after a failed migration. */
+const minRetryDelayMs = 5000;
+const maxRetryDelayMs = 600_000;
 
-/** A job that runs here. The record is changed in place, once a second. */
-export interface Hosted {
+/** A local job. Updated in place once a second. */
+export interface HostedJob {
   readonly job: RunningJob;
-  readonly attached: Attached;
-  /** Time when the job came here, in milliseconds of this node's clock. */
+  readonly attached: AttachedStreams;
+  /** Arrival time, in milliseconds on this node's clock. */
   readonly since: number;
-  /** Processor time that the job had used when it came here, in milliseconds. */
+  /** CPU time used before arrival, in milliseconds. */
   readonly usedBefore: number;
-  /** Processor time that the job has used here, in milliseconds. */
+  /** CPU time used here, in milliseconds. */
   usedHere: number;
-  /** Time that the job has waited here for a processor, in milliseconds. */
+  /** Time spent waiting for a CPU here, in milliseconds. */
   waitedHere: number;
-  /** Bytes that a move has to carry. */
+  /** Bytes to transfer in a migration. */
   memory: number;
   processes: number;
-  /** Processors that the job wants, smoothed over `samples` measurements so far. */
+  /** Demand in CPUs, smoothed over `samples` measurements. */
   cpu: number;
   samples: number;
-  /** Bytes that the job wrote to its memory each second during the last pre-copy. */
+  /** Bytes dirtied per second during the last pre-copy. */
   dirtyRate: number;
-  /** Part of its time that the job spent on calls to its home's files when it was last away, smoothed: 1 for a process that does nothing else. */
+  /** Smoothed fraction of time spent in NFS calls to the home node when last remote; 1 for a process doing nothing else. */
   calls: number;
   readonly moves: number;
   left: readonly { readonly node: number; readonly at: number }[];
-  wishes: Luggage['wishes'];
+  wishes: JobMetadata['wishes'];
   recalled: boolean;
-  /** The features of a processor that the job's programs have seen, if this one has more. They hold until the job has new code. */
+  /** The CPU features the job arrived with, if fewer than this CPU's. Valid until it loads new code. */
   fewerFeatures?: readonly string[] | undefined;
-  /** The instructions that the job's code could use at the last look, if those are not all of this processor. */
+  /** The instruction subset the job was restricted to at the last check, if any. */
   instructions?: readonly string[] | undefined;
-  /** The features that the job was said to need when it was last offered. `isOfferNarrow`: they are fewer than this processor has, by the agent's own word. */
+  /** CPU features required in the last offer. `isOfferNarrow`: the agent inferred a subset of this CPU's. */
   offeredFeatures?: readonly string[] | undefined;
   isOfferNarrow?: boolean;
-  obstacles: readonly Obstacle[];
-  obstaclesAt: number;
-  /** Id of the node to which the job is moving now. */
+  obstacles: readonly MigrationBlocker[];
+  blockersAt: number;
+  /** Target of the migration in progress. */
   goingTo?: number | undefined;
-  /**
-   * Moves from here that came to nothing. `failures`: those that failed on the way; `failure`: the last reason; `restUntil`: until then the balancer leaves the
-   * job alone.
-   */
+  /** Unsuccessful migrations from this node. `failures` counts those that had started; `failure` is the last reason. The balancer skips the job until `backoffUntil`. */
   attempts: number;
   failures: number;
   failure?: string;
-  restUntil: number;
+  backoffUntil: number;
   checkpoint: CheckpointState;
-  /** Processors on which the job has worked and for which it has waited, at its last measurement. */
+  /** CPUs used and waited for at the last sample. */
   work?: { readonly working: number; readonly waiting: number; readonly at: number };
-  /** A move that somebody has asked for, and that waits for a busy node `until` then. */
+  /** A requested migration waiting for a busy node, with its deadline. */
   request?: { readonly to: number; readonly until: number } | undefined;
-  /** The last news that were sent to the job's home. `heardAt`: when the home last answered. `deniedAt`: since when it has not known the job. */
+  /** The last status sent to the home node. `heardAt`: its last reply. `deniedAt`: when it first reported the job unknown. */
   told?: { readonly text: string; readonly at: number } | undefined;
   heardAt: number;
   deniedAt?: number | undefined;
 }
 
-export function hostedFrom(job: RunningJob, attached: Attached, luggage: Luggage, now: number): Hosted {
-  const { moves, used, cpu, dirtyRate, calls = 0, left, wishes, recalled } = luggage;
+export function createHostedJob(job: RunningJob, attached: AttachedStreams, metadata: JobMetadata, now: number): HostedJob {
+  const { moves, used, cpu, dirtyRate, calls = 0, left, wishes: jobOptions, recalled } = metadata;
   return {
     job,
     attached,
@@ -83,56 +80,55 @@ export function hostedFrom(job: RunningJob, attached: Attached, luggage: Luggage
     dirtyRate,
     calls,
     moves,
-    wishes,
+    wishes: jobOptions,
     recalled,
     left: left.map(({ node, ago }) => ({ node, at: now - ago })),
-    samples: moves === 0 ? 1 : samplesFull,
+    samples: moves === 0 ? 1 : warmupSamples,
     obstacles: [],
-    obstaclesAt: Number.NEGATIVE_INFINITY,
+    blockersAt: Number.NEGATIVE_INFINITY,
     attempts: 0,
     failures: 0,
-    restUntil: 0,
+    backoffUntil: 0,
     heardAt: now,
-    checkpoint: { lastAt: now - (luggage.checkpointed ?? 0), isBusy: false },
+    checkpoint: { lastAt: now - (metadata.checkpointed ?? 0), isBusy: false },
   };
 }
 
-/** Number of samples after which the mean begins to fade; until then it is the plain mean of all. */
-const samplesFull = 40;
+/** Samples after which the plain mean becomes a decaying one. */
+const warmupSamples = 40;
 
-/** Returns what the job came with, and what has been learned since. */
-function luggageHere(hosted: Hosted, now: number): Luggage {
-  const { moves, usedBefore: used, cpu, dirtyRate, calls, wishes, recalled } = hosted;
+function currentMetadata(hosted: HostedJob, now: number): JobMetadata {
+  const { moves, usedBefore: used, cpu, dirtyRate, calls, wishes: jobOptions, recalled } = hosted;
   const left = hosted.left.map(({ node, at }) => ({ node, ago: now - at }));
-  return { moves, used, cpu, dirtyRate, calls, left, wishes, recalled, checkpointed: now - hosted.checkpoint.lastAt };
+  return { moves, used, cpu, dirtyRate, calls, left, wishes: jobOptions, recalled, checkpointed: now - hosted.checkpoint.lastAt };
 }
 
-/** Returns what goes with the job as it leaves `self`. */
-export function luggageOf(hosted: Hosted, self: number, now: number): Luggage {
-  const here = luggageHere(hosted, now);
-  const left = [...here.left, { node: self, ago: 0 }].slice(-leftMax);
+/** Returns the metadata sent with a job leaving node `self`. */
+export function outgoingMetadata(hosted: HostedJob, self: number, now: number): JobMetadata {
+  const here = currentMetadata(hosted, now);
+  const left = [...here.left, { node: self, ago: 0 }].slice(-maxNodeHistory);
   return { ...here, moves: here.moves + 1, used: here.used + hosted.usedHere, left, recalled: false, features: hosted.offeredFeatures };
 }
 
-/** Notes the features that a processor needs for this job: all that its programs could see when they began. `own`: those of this node. */
-export function noteOffer(hosted: Hosted, own: readonly string[]): void {
+/** Records the CPU features a target needs: all that the job's programs could detect at startup. `own`: this node's. */
+export function recordOfferedFeatures(hosted: HostedJob, own: readonly string[]): void {
   const fewer = featuresOfArrival(hosted) ?? hosted.instructions;
   hosted.offeredFeatures = hosted.job.spec.portable ? [] : (fewer ?? own);
   hosted.isOfferNarrow = !hosted.job.spec.portable && fewer !== undefined;
 }
 
-/** Returns the features with which the job has come from an older processor, as long as it has started nothing here. */
-function featuresOfArrival({ job, fewerFeatures }: Hosted): readonly string[] | undefined {
+/** Returns the features of the older CPU the job came from, unless it has loaded code since. */
+function featuresOfArrival({ job, fewerFeatures }: HostedJob): readonly string[] | undefined {
   return fewerFeatures === undefined || job.hasNewCode() ? undefined : fewerFeatures;
 }
 
-/** Asks the engine which instructions the job's code can use. After an error, as for a process that has just ended, that may be any. */
-async function instructionsNow({ job }: Hosted): Promise<readonly string[] | undefined> {
+/** Returns the instructions the job can use. Errors, e.g. from an exiting process, mean unrestricted (undefined). */
+async function instructionsNow({ job }: HostedJob): Promise<readonly string[] | undefined> {
   return await job.instructions?.().catch(() => undefined);
 }
 
-/** Returns true if a frozen job was offered as one that needs less than this processor has, and may need more by now. */
-export async function hasOutgrownOffer(hosted: Hosted): Promise<boolean> {
+/** Returns true if a frozen job may now need more CPU features than its offer stated. */
+export async function hasOutgrownOffer(hosted: HostedJob): Promise<boolean> {
   if (!hosted.isOfferNarrow) return false;
   const needed = featuresOfArrival(hosted) ?? (await instructionsNow(hosted));
   const offered = hosted.offeredFeatures ?? [];
@@ -140,22 +136,20 @@ export async function hasOutgrownOffer(hosted: Hosted): Promise<boolean> {
   return needed.some((feature) => !offered.includes(feature));
 }
 
-/** Writes the job's luggage down for the next agent. To be called when the job's user wants something else. */
-export function writeDown(hosted: Hosted, now: number): void {
-  hosted.job.notes.pack(luggageHere(hosted, now));
+/** Persists the metadata for the next agent. Call whenever the job's options change. */
+export function saveJobMetadata(hosted: HostedJob, now: number): void {
+  hosted.job.notes.saveMetadata(currentMetadata(hosted, now));
 }
 
-/**
- * Share of its time that a job is assumed to wait for its home's files, by the user's hint: at least `io` for mosrun -i, and always `cpu` for mosrun -c.
- */
-const hinted = { io: 0.5, cpu: 0 } as const;
+/** Assumed fraction of time in NFS calls: at least `io` for mosrun -i, exactly `cpu` for mosrun -c. */
+const hintedIoRatio = { io: 0.5, cpu: 0 } as const;
 
-/** Factor by which `calls` shrinks in each second that the job is at home, where it cannot be measured: half is left after six minutes. */
-const callsKept = 0.998;
+/** Decay of `calls` on the home node, where it cannot be measured. The half-life is six minutes. */
+const callsDecayPerSecond = 0.998;
 
-/** Describes the job for the balancer's rules. A job that has just failed to move stays a while. */
-export function ruleJob(hosted: Hosted, now: number): Job {
-  const { job, cpu, memory, dirtyRate, calls, since, moves, left, wishes, recalled } = hosted;
+/** Describes the job for the balancing rules, including any backoff. */
+export function toBalancerJob(hosted: HostedJob, now: number): Job {
+  const { job, cpu, memory, dirtyRate, calls, since, moves, left, wishes: jobOptions, recalled } = hosted;
   const { id, home } = job.spec;
   return {
     id,
@@ -167,57 +161,54 @@ export function ruleJob(hosted: Hosted, now: number): Job {
     moves,
     left,
     recalled,
-    locked: wishes.locked,
-    traffic: { node: home, ratio: wishes.hint === 'cpu' ? hinted.cpu : Math.max(calls, wishes.hint === 'io' ? hinted.io : 0) },
+    locked: jobOptions.locked,
+    traffic: { node: home, ratio: jobOptions.hint === 'cpu' ? hintedIoRatio.cpu : Math.max(calls, jobOptions.hint === 'io' ? hintedIoRatio.io : 0) },
     used: hosted.usedBefore + hosted.usedHere,
-    cantMove: [...hosted.obstacles.map(({ message }) => message), ...resting(hosted, now)],
-    allowed: wishes.allowed === undefined ? undefined : new Set(wishes.allowed),
+    cantMove: [...hosted.obstacles.map(({ message }) => message), ...backoffReasons(hosted, now)],
+    allowed: jobOptions.allowed === undefined ? undefined : new Set(jobOptions.allowed),
   };
 }
 
-function resting({ failure, restUntil }: Hosted, now: number): readonly string[] {
-  return now < restUntil ? [`its last move failed (${failure ?? 'for an unknown reason'}); tried again in ${Math.ceil((restUntil - now) / 1000)} s`] : [];
+function backoffReasons({ failure, backoffUntil }: HostedJob, now: number): readonly string[] {
+  return now < backoffUntil ? [`its last move failed (${failure ?? 'for an unknown reason'}); tried again in ${Math.ceil((backoffUntil - now) / 1000)} s`] : [];
 }
 
-/**
- * Updates what the job wants from what it has used since the last look. `contention`: programs that wanted a processor for each that had one; `calls`: the part
- * of the time that the job waited for its home's files, undefined at home.
- */
-export function sampled(hosted: Hosted, usage: Usage, elapsed: number, contention: number, calls: number | undefined): void {
-  const had = elapsed > 0 ? Math.max(0, usage.cpuTime - hosted.usedHere) / elapsed : 0;
-  const keep = hosted.wishes.decay?.keep ?? decayKeeps.slow;
+/** Updates the job's demand from its usage since the last sample. `contention`: runnable tasks per running task. `calls`: fraction of time in NFS calls, undefined on the home node. */
+export function recordUsageSample(hosted: HostedJob, usage: Usage, elapsed: number, contention: number, calls: number | undefined): void {
+  const usedCpus = elapsed > 0 ? Math.max(0, usage.cpuTime - hosted.usedHere) / elapsed : 0;
+  const keep = hosted.wishes.decay?.keep ?? decayFactors.slow;
   const interval = hosted.wishes.decay?.interval ?? 1;
-  const kept = 1000 * (keep / 1000) ** (elapsed / 1000 / interval);
-  // A young job gets the plain mean: otherwise a job that computes would take a minute to be seen as one.
-  const young = (1000 * hosted.samples) / (hosted.samples + 1);
-  hosted.cpu = decayed(hosted.cpu, Math.min(had * contention, Math.max(1, usage.processes)), Math.min(kept, young));
-  hosted.calls = calls === undefined ? hosted.calls * callsKept ** (elapsed / 1000) : decayed(hosted.calls, Math.min(calls, usage.processes), kept);
+  const decayWeight = 1000 * (keep / 1000) ** (elapsed / 1000 / interval);
+  // Use the plain mean at first, or a CPU-bound job would take a minute to recognize.
+  const meanWeight = (1000 * hosted.samples) / (hosted.samples + 1);
+  hosted.cpu = decayed(hosted.cpu, Math.min(usedCpus * contention, Math.max(1, usage.processes)), Math.min(decayWeight, meanWeight));
+  hosted.calls = calls === undefined ? hosted.calls * callsDecayPerSecond ** (elapsed / 1000) : decayed(hosted.calls, Math.min(calls, usage.processes), decayWeight);
   hosted.samples = Math.min(hosted.samples + 1, 1_000_000);
   Object.assign(hosted, { usedHere: usage.cpuTime, waitedHere: usage.waited, memory: usage.memory, processes: usage.processes });
 }
 
-/** Records that a move came to nothing: it was refused, or it failed on the way (`begun`), which delays the next attempt. */
-export function stayed(hosted: Hosted, why: string, begun: boolean, now: number): void {
+/** Records a refused or failed migration. Only one that had started triggers backoff. */
+export function recordFailedMigration(hosted: HostedJob, why: string, hadStarted: boolean, now: number): void {
   hosted.attempts += 1;
   hosted.failure = why;
-  if (!begun) return;
+  if (!hadStarted) return;
   hosted.failures += 1;
-  hosted.restUntil = now + Math.min(retryMax, retryFirst * 2 ** (hosted.failures - 1));
+  hosted.backoffUntil = now + Math.min(maxRetryDelayMs, minRetryDelayMs * 2 ** (hosted.failures - 1));
 }
 
-/** Asks the engine again what holds the job here, and which instructions it needs elsewhere. An engine that cannot say is an obstacle, too. */
-export async function lookAtObstacles(hosted: Hosted, now: number): Promise<readonly Obstacle[]> {
-  hosted.obstaclesAt = now;
+/** Rechecks the job's migration blockers and required instructions. A failed check is itself a blocker. */
+export async function refreshBlockers(hosted: HostedJob, now: number): Promise<readonly MigrationBlocker[]> {
+  hosted.blockersAt = now;
   try {
     hosted.obstacles = await hosted.job.obstacles();
     hosted.instructions = hosted.job.spec.portable ? undefined : await instructionsNow(hosted);
   } catch (error) {
-    hosted.obstacles = [{ code: 'unknown', message: `it cannot be seen what it uses: ${sentence(error)}`, remedy: 'see journalctl -u farm-agent' }];
+    hosted.obstacles = [{ code: 'unknown', message: `it cannot be inspected: ${errorMessage(error)}`, remedy: 'see journalctl -u farm-agent' }];
   }
   return hosted.obstacles;
 }
 
-/** Returns the error for a job that is to move, or to be saved, in spite of these obstacles; undefined if there are none. */
-export function immovable(obstacles: readonly Obstacle[]): FarmError | undefined {
-  return obstacles[0] && new FarmError('job.immovable', obstacles.map(({ message }) => message).join('; '), obstacles[0].remedy);
+/** Converts blockers to a migration or checkpoint error; undefined if there are none. */
+export function immovableError(blockers: readonly MigrationBlocker[]): FarmError | undefined {
+  return blockers[0] && new FarmError('job.immovable', blockers.map(({ message }) => message).join('; '), blockers[0].remedy);
 }

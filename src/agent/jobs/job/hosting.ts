@@ -1,66 +1,65 @@
-// Keeps the jobs that run on this node, for whatever home.
-// Each job comes in by `take`: a new or adopted one, one that has moved here or was restored, and one that the previous agent has left.
-import { FarmError, sentence } from '../../../base/errors.ts';
+// The registry of jobs running on this node. All enter through `take`, whether started, adopted, migrated, restored or recovered from the previous agent.
+import { FarmError, errorMessage } from '../../../base/errors.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { homeOf } from '../../../cluster/job-id.ts';
-import { answer } from '../../../cluster/link/link.ts';
+import { serveCall } from '../../../cluster/link/link.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
-import type { Holds } from '../../../cluster/messages/jobs.ts';
+import type { JobPresence } from '../../../cluster/messages/jobs.ts';
 import { discardCall, startCall } from '../../../cluster/messages/jobs.ts';
-import type { Luggage, Wishes } from '../../../cluster/messages/luggage.ts';
-import { firstLuggage } from '../../../cluster/messages/luggage.ts';
-import type { Hosted } from './hosted.ts';
-import { hostedFrom, writeDown } from './hosted.ts';
+import type { JobMetadata, JobOptions } from '../../../cluster/messages/job-metadata.ts';
+import { initialJobMetadata } from '../../../cluster/messages/job-metadata.ts';
+import type { HostedJob } from './hosted.ts';
+import { createHostedJob, saveJobMetadata } from './hosted.ts';
 import type { ThisNode } from './this-node.ts';
 import type { Attach, JobEngine, RunningJob } from './types.ts';
-import { lacking } from './versions.ts';
+import { missingFeatures } from './versions.ts';
 
-/** `isBlocked` returns true while this node takes no jobs of other homes. */
+/** `isBlocked` returns true while guests are refused. */
 export class Hosting {
   private readonly node: ThisNode;
   readonly engine: JobEngine;
   private readonly attach: Attach;
   private readonly isBlocked: () => boolean;
-  private readonly running = new Map<JobId, Hosted>();
-  /** Jobs that have ended, until their home knows how. */
-  private readonly ended = new Set<Hosted>();
-  /** Jobs that are not taken yet, but may be at any moment. */
-  private readonly undecided = new Set<{ readonly id: JobId; readonly holds: Holds }>();
+  private readonly running = new Map<JobId, HostedJob>();
+  /** Finished jobs whose exit the home node has not acknowledged. */
+  private readonly ended = new Set<HostedJob>();
+  /** Jobs that may be registered at any moment. */
+  private readonly undecided = new Set<{ readonly id: JobId; readonly holds: JobPresence }>();
   private readonly listeners: ((id: JobId) => void)[] = [];
-  private hasLeft = false;
+  private isDetached = false;
 
   constructor(node: ThisNode, engine: JobEngine, attach: Attach, isBlocked: () => boolean) {
     this.node = node;
     this.engine = engine;
     this.attach = attach;
     this.isBlocked = isBlocked;
-    answer(node.link, startCall, (from, { spec, options }) => {
+    serveCall(node.link, startCall, (from, { spec, options }) => {
       this.admit(from, spec);
       return this.start(spec, options);
     });
-    answer(node.link, discardCall, async (from, { job: id, home }) => {
-      if (home !== from || homeOf(id) !== from) throw new FarmError('job.home', `node ${from} discards a job of another`);
+    serveCall(node.link, discardCall, async (from, { job: id, home }) => {
+      if (home !== from || homeOf(id) !== from) throw new FarmError('job.home', `node ${from} tried to discard another node's job`);
       const hosted = this.attached().find(({ job }) => job.spec.id === id);
       if (hosted !== undefined) await this.discard(hosted);
       else if (this.holds(id) !== 'none')
-        throw new FarmError('job.starting', `node ${node.self} does not know yet whether the job runs there`, 'say it again in a second');
+        throw new FarmError('job.starting', `node ${node.self} does not know yet whether the job runs there`, 'try again in a second');
     });
   }
 
-  /** Reports that a job has come or gone, or that its home has to hear of it anew. */
+  /** Notifies listeners of an arrival, departure or change, and forces a new status report. */
   changed(id: JobId): void {
     const hosted = this.running.get(id);
     if (hosted !== undefined) hosted.told = undefined;
     for (const listener of this.listeners) listener(id);
   }
 
-  /** Connects a job that runs here with its home. From now on the job may be moved. */
-  take(job: RunningJob, from: Parameters<Attach>[1], luggage: Luggage): void {
-    const hosted = hostedFrom(job, this.attach(job, from), luggage, this.node.now());
-    if (luggage.features !== undefined && lacking(luggage.features, this.node.versions.features).length > 0) hosted.fewerFeatures = luggage.features;
+  /** Registers a local job and connects it to its home node. It may then migrate. */
+  take(job: RunningJob, from: Parameters<Attach>[1], metadata: JobMetadata): void {
+    const hosted = createHostedJob(job, this.attach(job, from), metadata, this.node.now());
+    if (metadata.features !== undefined && missingFeatures(metadata.features, this.node.versions.features).length > 0) hosted.fewerFeatures = metadata.features;
     this.running.set(job.spec.id, hosted);
-    writeDown(hosted, this.node.now());
-    if (this.hasLeft) void this.leaveOne(hosted); // an adoption or a move has outlasted the agent's patience
+    saveJobMetadata(hosted, this.node.now());
+    if (this.isDetached) void this.leaveOne(hosted); // an adoption or migration outlasted the shutdown timeout
     void job.ended.then(async () => {
       this.ended.add(hosted);
       this.forget(hosted);
@@ -70,71 +69,71 @@ export class Hosting {
     this.changed(job.spec.id);
   }
 
-  forget(hosted: Hosted): void {
+  forget(hosted: HostedJob): void {
     const { id } = hosted.job.spec;
     if (this.running.get(id) !== hosted) return;
     this.running.delete(id);
     this.changed(id);
   }
 
-  /** Does work at whose end a job may run here. Meanwhile nobody is told that this node has nothing of the job. */
-  async expecting(id: JobId, work: () => Promise<void>, holds: Holds = 'stands'): Promise<void> {
+  /** Runs `work`, which may start a job here. Meanwhile queries do not report the job as absent. */
+  async expecting(id: JobId, work: () => Promise<void>, holds: JobPresence = 'stands'): Promise<void> {
     const entry = { id, holds };
     this.undecided.add(entry);
     await work().finally(() => this.undecided.delete(entry));
   }
 
-  /** Throws unless `from` is the home of the job, and this node takes the job. */
+  /** Throws unless `from` is the job's home node and this node accepts the job. */
   admit(from: number, { home }: JobSpec): void {
     if (home !== from) throw new FarmError('job.home', `node ${from} sends a job of node ${home}`);
-    if (this.hasLeft) throw new FarmError('job.refused', `node ${this.node.self} takes no jobs: its agent is ending`, 'say it again in some seconds');
+    if (this.isDetached) throw new FarmError('job.refused', `node ${this.node.self} takes no jobs: its agent is ending`, 'try again in a few seconds');
     if (home !== this.node.self && this.isBlocked())
-      throw new FarmError('job.refused', `node ${this.node.self} takes no jobs of other nodes`, 'somebody sits there, or mosctl noblock there allows them');
+      throw new FarmError('job.refused', `node ${this.node.self} takes no jobs of other nodes`, 'a user is sitting there, or the node is blocked: run mosctl noblock there');
   }
 
-  /** Returns a job about which its home, `from`, has asked. Throws `FarmError` `job.elsewhere`. */
-  ofHome(from: number, id: JobId): Hosted {
+  /** Looks up a job for its home node `from`. Throws `FarmError` `job.elsewhere`. */
+  ofHome(from: number, id: JobId): HostedJob {
     const hosted = this.running.get(id);
     if (hosted?.job.spec.home === from) return hosted;
-    throw new FarmError('job.elsewhere', `node ${this.node.self} does not run this job`, 'it is on its way; say it again in a second');
+    throw new FarmError('job.elsewhere', `node ${this.node.self} does not run this job`, 'it is migrating; try again in a second');
   }
 
-  /** Starts a new job. Throws `FarmError` `job.known`, and what the engine throws. */
-  async start(spec: JobSpec, wishes: Wishes): Promise<void> {
+  /** Starts a new job. Throws `FarmError` `job.known` or engine errors. */
+  async start(spec: JobSpec, jobOptions: JobOptions): Promise<void> {
     if (this.holds(spec.id) !== 'none') throw new FarmError('job.known', `node ${this.node.self} has the job ${spec.id} already`);
-    await this.expecting(spec.id, async () => this.take(await this.engine.start(spec), undefined, firstLuggage(wishes)));
+    await this.expecting(spec.id, async () => this.take(await this.engine.start(spec), undefined, initialJobMetadata(jobOptions)));
     this.node.log('info', 'job.started', { job: spec.id, home: spec.home, user: spec.uid });
   }
 
-  /** Returns the jobs that still have something to tell their homes. */
-  attached(): readonly Hosted[] {
+  /** Returns running jobs and those with an unacknowledged exit. */
+  attached(): readonly HostedJob[] {
     return [...this.running.values(), ...this.ended];
   }
 
-  holds(id: JobId): Holds {
+  holds(id: JobId): JobPresence {
     return this.attached().some(({ job }) => job.spec.id === id) ? 'runs' : ([...this.undecided].find((each) => each.id === id)?.holds ?? 'none');
   }
 
-  /** Kills a copy of a job that nobody waits for, and tells nobody. Settles when nothing is left of it. */
-  async discard(hosted: Hosted): Promise<void> {
+  /** Kills an orphaned copy without reporting its exit, and waits for cleanup. */
+  async discard(hosted: HostedJob): Promise<void> {
     hosted.attached.release();
     this.forget(hosted);
     await hosted.job.signal('SIGKILL');
     await hosted.job.ended;
   }
 
-  /** Leaves the jobs to the next agent; they run on. */
+  /** Hands all jobs, still running, to the next agent. */
   async leave(): Promise<void> {
-    this.hasLeft = true;
+    this.isDetached = true;
     await Promise.all(this.attached().map((hosted) => this.leaveOne(hosted)));
   }
 
-  get jobs(): ReadonlyMap<JobId, Hosted> {
+  get jobs(): ReadonlyMap<JobId, HostedJob> {
     return this.running;
   }
 
   /** Returns the jobs here that have another home. */
-  guests(): readonly Hosted[] {
+  guests(): readonly HostedJob[] {
     return [...this.running.values()].filter(({ job }) => job.spec.home !== this.node.self);
   }
 
@@ -142,8 +141,8 @@ export class Hosting {
     this.listeners.push(listener);
   }
 
-  /** Leaves one job to the next agent. If its streams cannot be written down, because memory is full, that is as if this agent had been killed. */
-  private leaveOne({ job, attached }: Hosted): Promise<void> {
-    return attached.leave().catch((error: unknown) => this.node.log('warn', 'job.unkept', { job: job.spec.id, reason: sentence(error) }));
+  /** Hands a job to the next agent. Failing to save its streams (out of memory) is equivalent to an agent crash. */
+  private leaveOne({ job, attached }: HostedJob): Promise<void> {
+    return attached.leave().catch((error: unknown) => this.node.log('warn', 'job.unkept', { job: job.spec.id, reason: errorMessage(error) }));
   }
 }

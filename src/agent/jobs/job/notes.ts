@@ -1,61 +1,58 @@
-// Notes about a job for the next agent of its node: its luggage, and how far its streams are.
-// They lie in the job's directory. When an agent ends in order, it keeps the streams whole.
+// Saves a job's metadata and stream offsets in its directory for the next agent. A clean shutdown saves the full stream state.
 
 import { join } from 'node:path';
 import { systemCode } from '../../../base/errors.ts';
-import { type Luggage, readLuggage, readPositions, type StreamPositions } from '../../../cluster/messages/luggage.ts';
-import { ifUnderstood, jsonIn, keepFor, replaceFile, takeKept } from './kept-file.ts';
-import { type KeptStreams, readKeptStreams } from './kept-streams.ts';
+import { type JobMetadata, readJobMetadata, readPositions, type StreamPositions } from '../../../cluster/messages/job-metadata.ts';
+import { ifParsable, readJsonIfExists, saveHandoverFile, replaceFile, consumeHandoverFile } from './state-file.ts';
+import { type SavedStreams, readSavedStreams } from './saved-streams.ts';
 
-/** Pause between two notes, in milliseconds. */
-const noteEvery = 1000;
+const saveIntervalMs = 1000;
 
-/** The streams as the previous agent left them. `noted`: that agent was killed, and had written the positions down at most a second before. */
-export type LeftStreams = { readonly kind: 'whole'; readonly state: KeptStreams } | { readonly kind: 'noted'; readonly at: StreamPositions };
+/** `streamsPath`: saved at clean shutdown. `positionsPath`: offsets saved at most a second before a crash. */
+export type RecoveredStreams = { readonly kind: 'whole'; readonly state: SavedStreams } | { readonly kind: 'noted'; readonly at: StreamPositions };
 
 export interface JobNotes {
-  /** Returns undefined if the previous agent left nothing, or if its notes were taken already. */
-  left(): LeftStreams | undefined;
-  /** Writes the positions down, at most once a second. Those of `output` and `errors` say how far these were read. */
+  /** Returns undefined if nothing was saved or it was already consumed. */
+  left(): RecoveredStreams | undefined;
+  /** Saves the offsets at most once a second. For `output` and `errors` they count bytes read. */
   note(at: () => StreamPositions): void;
-  /** Keeps the streams whole, because this agent ends in order. Throws system errors. */
-  keep(state: KeptStreams): void;
-  /** Writes down the luggage, which goes with the job when it moves. */
-  pack(luggage: Luggage): void;
-  /** Returns undefined if there is no luggage, or none that this version understands. */
-  packed(): Luggage | undefined;
+  /** Saves the full stream state at clean shutdown. Throws system errors. */
+  keep(state: SavedStreams): void;
+  saveMetadata(metadataPath: JobMetadata): void;
+  /** Returns undefined if missing or incompatible. */
+  loadMetadata(): JobMetadata | undefined;
 }
 
-/** Opens the notes in `directory`, which is the job's own, lies on a tmpfs and goes when the job ends. */
+/** `directory` is the job's tmpfs directory, removed when it exits. */
 export function jobNotes(directory: string): JobNotes {
-  const whole = join(directory, 'streams');
-  const noted = join(directory, 'positions.json');
-  const luggage = join(directory, 'luggage.json');
+  const streamsPath = join(directory, 'streams');
+  const positionsPath = join(directory, 'positions.json');
+  const metadataPath = join(directory, 'luggage.json');
   let timer: NodeJS.Timeout | undefined;
-  let isOver = false;
+  let isClosed = false;
 
   return {
     left() {
-      const state = takeKept(whole, readKeptStreams);
+      const state = consumeHandoverFile(streamsPath, readSavedStreams);
       if (state !== undefined) return { kind: 'whole', state };
-      const at = ifUnderstood(() => jsonIn(noted, readPositions));
+      const at = ifParsable(() => readJsonIfExists(positionsPath, readPositions));
       return at === undefined ? undefined : { kind: 'noted', at };
     },
     note(at) {
-      if (timer !== undefined || isOver) return;
+      if (timer !== undefined || isClosed) return;
       timer = setTimeout(() => {
         timer = undefined;
-        if (!isOver) write(noted, at());
-      }, noteEvery);
+        if (!isClosed) write(positionsPath, at());
+      }, saveIntervalMs);
       timer.unref();
     },
     keep(state) {
-      isOver = true;
+      isClosed = true;
       clearTimeout(timer);
-      keepFor(whole, state);
+      saveHandoverFile(streamsPath, state);
     },
-    pack: (value) => write(luggage, value),
-    packed: () => ifUnderstood(() => jsonIn(luggage, readLuggage)),
+    saveMetadata: (value) => write(metadataPath, value),
+    loadMetadata: () => ifParsable(() => readJsonIfExists(metadataPath, readJobMetadata)),
   };
 }
 
@@ -63,7 +60,7 @@ function write(path: string, value: object): void {
   try {
     replaceFile(path, JSON.stringify(value));
   } catch (error) {
-    // The job has ended and its directory is gone. Or the memory is full: the next agent then uses an older note and what the job's home says.
+    // The job has exited, or the tmpfs is full; the next agent then relies on older data and the home node.
     if (!['ENOENT', 'ENOSPC'].includes(systemCode(error) ?? '')) throw error;
   }
 }

@@ -1,19 +1,17 @@
-// Types of a job, and of the parts of the agent that start it, move it and connect its streams.
-// A job is what one `mosrun` started, or an adopted program: its processes, in pid, mount, ipc, uts and time namespaces of their own, the deputy on its home node, and the streams
-// between them.
+// Interfaces for starting jobs, migrating them and connecting their streams. A job is a process tree, started by `mosrun` or adopted, in its own pid, mount, IPC, UTS and time namespaces, with streams to a deputy on its home node.
 import type { Duplex, Readable, Writable } from 'node:stream';
 import type { JobSpec, Window } from '../../../cluster/messages/job-spec.ts';
-import type { Obstacle } from '../../../cluster/messages/jobs.ts';
-import type { StreamPositions } from '../../../cluster/messages/luggage.ts';
+import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
+import type { StreamPositions } from '../../../cluster/messages/job-metadata.ts';
 import type { Ended } from '../../../cluster/messages/streams.ts';
 import type { JobNotes } from './notes.ts';
 
 export interface Usage {
-  /** Processor time that the job has used on this node, in milliseconds. */
+  /** CPU time used on this node, in milliseconds. */
   readonly cpuTime: number;
-  /** Time in which a process of the job wanted a processor of this node and had none, in milliseconds; 0 where that is not known. */
+  /** Time spent waiting for a CPU here, in milliseconds; 0 if unknown. */
   readonly waited: number;
-  /** Bytes that a move has to carry. */
+  /** Bytes to transfer in a migration. */
   readonly memory: number;
   readonly processes: number;
 }
@@ -21,140 +19,123 @@ export interface Usage {
 /** A job that runs on this node. */
 export interface RunningJob {
   readonly spec: JobSpec;
-  /** Process id of the job's first process, as this node's kernel counts. */
+  /** Host pid of the job's init. */
   readonly pid: number;
   /** The job's standard input; `end()` is end of file. */
   readonly input: Writable;
   readonly output: Readable;
-  /** The job's standard error, if its specification says `separate`; otherwise undefined. */
+  /** Standard error, if the spec's streams are `separate`. */
   readonly errors: Readable | undefined;
-  /** Settles once all processes of the job are gone and all that they wrote has been read; never rejects. A move does not settle it. */
+  /** Resolves once all processes have exited and their output is drained. Never rejects, and stays pending after a migration. */
   readonly ended: Promise<Ended>;
   /** Sends a signal to the processes of the job, by its name in signal(7): 'SIGINT'. */
   signal(name: NodeJS.Signals): Promise<void>;
   resize(window: Window): Promise<void>;
   usage(): Promise<Usage>;
-  /** Returns true if a program or a library of the job was started on this node, and so may use all instructions of this processor. */
+  /** Returns true if the job loaded a program or library here, which may use all of this CPU's instructions. */
   hasNewCode(): boolean;
-  /** Returns the instructions that the job's present code may use beyond those of every x86-64. Returns undefined, or is absent, if that may use any. */
+  /** Returns the extensions beyond baseline x86-64 that the job may use. Undefined or absent means unrestricted. */
   instructions?(): Promise<readonly string[] | undefined>;
-  /** Lets all other programs of the node go first, or ends that. */
+  /** Switches the job between lowest and normal CPU priority. */
   giveWay(isOn: boolean): void;
-  obstacles(): Promise<readonly Obstacle[]>;
-  /** Returns true if the job holds locks that only an agent can free. Absent: it never does. */
+  obstacles(): Promise<readonly MigrationBlocker[]>;
+  /** Returns true if the job holds locks that only an agent can release. Default: false. */
   hasKeptLocks?(): Promise<boolean>;
-  /** Returns false while a round of pre-copy would fail, or disturb the job. Absent: it never would. */
+  /** Returns false if pre-copy would fail or disturb the job. Default: true. */
   mayBeCopied?(): boolean;
-  /**
-   * Sends one round of pre-copy, while the job runs on. If it throws, this move is over (`ArrivingJob.drop`), because the target lacks pages; the job runs on.
-   */
-  copy(pages: TakePages): Promise<Round>;
-  /**
-   * Freezes the job, calling `begun`, and dumps the rest to the page server. All that the job had written is in `output` and `errors` by then. Throws
-   * `FarmError` `job.immovable`, and the job runs on.
-   */
-  freeze(pages: TakePages, begun: () => void): Promise<FrozenJob>;
-  /** Closes the job's streams here, because this agent ends; the job runs on. Returns the bytes that were read from them and not passed on yet. */
+  /** Sends one pre-copy round while the job runs. After an error the target lacks pages, so abort with `ArrivingJob.drop`; the job is unaffected. */
+  copy(pages: PageStreamHandler): Promise<PreCopyRound>;
+  /** Calls `onStart`, freezes the job, drains its output into `output` and `errors`, and dumps the remaining pages. On failure, resumes it and throws `FarmError` `job.immovable`. */
+  freeze(pages: PageStreamHandler, onStart: () => void): Promise<FrozenJob>;
+  /** Closes the agent's ends of the streams at shutdown, leaving the job running. Returns output read but not yet forwarded. */
   letBe(): { readonly output: Buffer; readonly errors: Buffer };
-  /** Notes for the next agent: the job's luggage, and how far its streams are. */
+  /** Metadata and stream offsets for the next agent. */
   readonly notes: JobNotes;
-  /**
-   * Writes a copy of the job into `directory`, from which `restart` can restore it; the job runs on. `standing` is called while it stands, once all that it
-   * has written is out.
-   */
+  /** Writes a checkpoint for `restart` into `directory` and resumes the job. Calls `standing` while the job is frozen and its output drained. */
   checkpoint(directory: string, standing?: () => void): Promise<void>;
 }
 
-/** The result of a round of pre-copy, in bytes. */
-export interface Round {
+/** Sizes are in bytes. */
+export interface PreCopyRound {
   readonly sent: number;
-  /** Memory that the job has written again since: the next round, or the freeze, has that to carry. */
+  /** Memory dirtied since, which the next round or final dump must send. */
   readonly written: number;
 }
 
-/** Called once with the end of criu's conversation with its page server, to be joined with the stream that `ArrivingJob.listen` returns. */
-export type TakePages = (criu: Duplex) => void;
+/** Called once with CRIU's page stream, to be piped to the stream from `ArrivingJob.listen`. */
+export type PageStreamHandler = (criu: Duplex) => void;
 
-/** A file of criu's images that is carried piece by piece. */
+/** An image file that is streamed in chunks. */
 export interface LargeImage {
   readonly name: string;
   readonly bytes: number;
-  /** Yields the content; called once, for one image after the other. */
-  pieces(): AsyncIterable<Buffer>;
+  /** Call once, and for one image at a time. */
+  chunks(): AsyncIterable<Buffer>;
 }
 
-/** A job that stands still here while another node gets it ready. Either `thaw` or `discard` is called, once. */
+/** A job frozen here while another node restores it. Call exactly one of `thaw` and `discard`. */
 export interface FrozenJob {
-  /** True if the job holds locks that other programs have to see. */
+  /** True if the job holds locks visible to other programs. */
   readonly hasLocks?: boolean;
   /** The images that are too large for an agent's memory, such as that of /dev/shm. Default: none. */
   readonly large?: readonly LargeImage[];
-  /** The images without the pages, and what restore needs to know. Only `ArrivingJob.restore` reads them. Some 100 kB. */
+  /** Packed images and dump metadata for `ArrivingJob.restore`, without pages. Some 100 kB. */
   readonly images: Buffer;
   /** Input that the job had not read: the target writes it first. */
   readonly unread: Buffer;
-  /** Allows `node` to run the job from now on, and writes that down: the next agent thaws the job only if `node` has nothing of it. */
+  /** Durably hands the job to `node`. The next agent then thaws it only if `node` has no copy. */
   give(node: number): Promise<void>;
-  /** Lets the job run on here after a failed move; unread input is in its pipe again. */
+  /** Resumes the job after a failed migration, returning unread input to its pipe. */
   thaw(): Promise<void>;
-  /** Removes the copy here, because the job runs elsewhere; the job does not notice. */
+  /** Silently removes the local copy after a successful migration. */
   discard(): Promise<void>;
 }
 
-/** A job on its way to this node. */
+/** A job migrating to this node. */
 export interface ArrivingJob {
-  /** Returns the end of a conversation with a page server for the next round. */
+  /** Returns the page server stream for the next round. */
   listen(): Promise<Duplex>;
-  /** Restores the job once all its pages are here; it stands, frozen. Throws `FarmError` `job.unrestorable`; nothing is left then. */
+  /** Restores the job, frozen, once all pages have arrived. On failure, cleans up and throws `FarmError` `job.unrestorable`. */
   restore(images: Buffer, unread: Buffer, large?: readonly LargeImage[]): Promise<void>;
-  /** Lets the restored job run. */
+  /** Resumes the restored job. */
   run(): Promise<RunningJob>;
-  /** Removes all that has come of the job. Also possible after `restore`. */
+  /** Discards everything received, even after `restore`. */
   drop(): Promise<void>;
 }
 
-/** Starts, freezes and restores jobs on this node, and knows nothing of the network. */
+/** Starts, freezes and restores local jobs, independently of the network. */
 export interface JobEngine {
   start(spec: JobSpec): Promise<RunningJob>;
   receive(spec: JobSpec): Promise<ArrivingJob>;
-  /** Restores a job from a directory that `checkpoint` filled; it begins to run. */
+  /** Restores and resumes a job from a `checkpoint` directory. */
   restart(spec: JobSpec, directory: string): Promise<RunningJob>;
-  /** Lets all other programs of the node go before all jobs together, or ends that. Absent in an engine whose jobs are not together. */
+  /** Switches all jobs, as a group, between lowest and normal CPU priority. Absent if the engine does not group them. */
   giveWay?(isOn: boolean): void;
 }
 
-/**
- * Returns the path of the files of `home` on this node, to be a job's root: `/` for this node itself. Mounts them if necessary. With `heir`, they are mounted
- * under that address for one job alone, also at home.
- */
-export type RootOf = (home: number, heir?: string) => Promise<string>;
+/** Returns the local path of a home node's root (`/` for this node), mounting it if necessary. With `lockSuccessor`, creates a dedicated mount under that address, even on the home node. */
+export type RootOf = (home: number, lockSuccessor?: string) => Promise<string>;
 
 /** The streams of a job between the node where it runs and its home. */
-export interface Attached {
-  /** Hands nothing more to the job until `unpause`, for a checkpoint. */
+export interface AttachedStreams {
+  /** Stops delivering input until `unpause`, for a checkpoint. */
   pause(): void;
-  /** Returns the positions of the streams while the job stands and is paused. Throws `FarmError` `job.streams` while they are not known. */
-  standing(): StreamPositions;
+  /** Returns the offsets of a frozen, paused job. Throws `FarmError` `job.streams` if they are not yet known. */
+  pausedPositions(): StreamPositions;
   unpause(): void;
-  /** Settles when the home has all up to these positions. Throws `FarmError` `job.streams`. */
+  /** Resolves once the home node has received these offsets. Throws `FarmError` `job.streams`. */
   delivered(to: StreamPositions): Promise<void>;
-  /**
-   * Waits, after `freeze`, until all that the job wrote has reached the home, and returns the positions for a move. Nothing is read from the home until
-   * `resume`.
-   */
+  /** After `freeze`, flushes output to the home node and returns the offsets for migration. Input stops until `resume`. */
   detach(): Promise<StreamPositions>;
-  /** Goes on with the streams after a failed move. */
+  /** Resumes after a failed migration. */
   resume(): void;
-  /** Lets go of the streams, because the job runs elsewhere. */
+  /** Closes the streams after a successful migration. */
   release(): void;
-  /** Keeps all that this agent has of the streams for the next one. */
+  /** Saves the stream state for the next agent. */
   leave(): Promise<void>;
-  /** Settles when this node has nothing more to say of the job: its home knows how it ended, or does not want to. */
+  /** Resolves once the home node has acknowledged the job's exit or disowned the job. */
   readonly over: Promise<void>;
 }
 
-/**
- * Connects a job that runs here with its deputy. `from`: the positions of the streams; undefined when the job begins; `found` if it ran here before this agent
- * did: the job's notes have them.
- */
-export type Attach = (job: RunningJob, from: StreamPositions | 'found' | undefined) => Attached;
+/** Connects a local job to its deputy. `from`: the stream offsets; undefined for a new job; `found` to load those saved by the previous agent. */
+export type Attach = (job: RunningJob, from: StreamPositions | 'found' | undefined) => AttachedStreams;

@@ -1,21 +1,13 @@
-// Decides whether this node can restore a job that another node has frozen, by the versions that both must share.
-// These are the kernel, the processor's instructions, criu and the job protocol: criu.org/Simple_TCP_pair and criu's cpuinfo images. criu itself restores
-// across kernels of one series at most.
+// Decides whether this node can restore another node's dump, by comparing kernel, CPU features, CRIU and job protocol. CRIU restores at best within one kernel series. See criu.org/Simple_TCP_pair and CRIU's cpuinfo images.
 import { readFile } from 'node:fs/promises';
-import type { Versions } from '../../../cluster/messages/luggage.ts';
+import type { Versions } from '../../../cluster/messages/job-metadata.ts';
 import { overflowingRegisters } from '../../../cluster/xsave.ts';
-import { readKernelFile } from '../../machine/share.ts';
+import { readKernelFile } from '../../machine/cpu-usage.ts';
 
-/**
- * Number of the job protocol: how agents hand over a frozen job, and store it in a checkpoint. It is not farm's version, and stays when that changes.
- * Released agents compare it with this very text, so another value stops moves to and from them and voids all checkpoints.
- */
+/** Version of the migration and checkpoint format, independent of farm's version. Released agents compare it exactly, so a change breaks migration with them and invalidates all checkpoints. */
 const jobProtocol = '0.1.0';
 
-/**
- * Flags of /proc/cpuinfo that stand for instructions which programs can use. The others are about the kernel, power, virtual machines and the faults of
- * processors, and differ even between equal PCs with another firmware.
- */
+/** /proc/cpuinfo flags for user-space instructions. The others (kernel, power, virtualization, CPU bugs) vary even with the firmware. */
 const instructionFlags = new RegExp(
   `^(?:${[
     'fpu|cx8|cx16|cmov|mmx.*|fxsr|3dnow.*|sse.*|ssse3|pni|misalignsse|lahf_lm|popcnt|abm|movbe|bmi[12]|adx|tbm|lwp|xop|fma4?|f16c|avx.*|amx.*|apx.*|mpx',
@@ -24,20 +16,17 @@ const instructionFlags = new RegExp(
   ].join('|')})$`,
 );
 
-/** Returns the instructions among `needed` that a processor with these `features` does not have. */
-export function lacking(features: readonly string[], needed: readonly string[]): readonly string[] {
+/** Returns the instruction flags in `needed` that `features` lacks. */
+export function missingFeatures(features: readonly string[], needed: readonly string[]): readonly string[] {
   return needed.filter((feature) => instructionFlags.test(feature) && !features.includes(feature));
 }
 
-/**
- * Returns the reason why `here` cannot thaw a job that was frozen at `there`, or undefined if it can. `isHome`: the job comes home, which it may do from an
- * agent with another job protocol too; otherwise an update would leave it abroad.
- */
-export function mismatch(here: Versions, there: Versions, isHome = false): string | undefined {
+/** Returns why `here` cannot restore a job dumped at `there`, or undefined. A job returning home (`isHome`) skips the protocol check, so that upgrades do not strand it. */
+export function versionMismatch(here: Versions, there: Versions, isHome = false): string | undefined {
   if (here.kernel !== there.kernel && !(isHome && isSameImage(here, there))) return `kernel ${here.kernel} here, ${there.kernel} there`;
   if (here.criu !== there.criu) return here.criu === '' ? 'no criu here' : `criu ${here.criu} here, ${there.criu === '' ? 'none' : there.criu} there`;
-  const missing = lacking(here.features, there.features);
-  if (missing.length > 0) return `the processor here lacks ${missing.slice(0, 5).join(', ')}${missing.length > 5 ? ` and ${missing.length - 5} more` : ''}`;
+  const missing = missingFeatures(here.features, there.features);
+  if (missing.length > 0) return `the CPU here lacks ${missing.slice(0, 5).join(', ')}${missing.length > 5 ? ` and ${missing.length - 5} more` : ''}`;
   const registers = overflowingRegisters(here.features, there.features);
   if (registers.length > 0) {
     return `the CPU here has a larger XSAVE area (${registers.join(', ')}), which would corrupt the job's stack; start the job with mosrun --portable`;
@@ -46,14 +35,14 @@ export function mismatch(here: Versions, there: Versions, isHome = false): strin
   return undefined;
 }
 
-/** Returns true if both have booted one image, and so one kernel. Some earlier agents named the kernel of the machine that had built the image. */
+/** The same image implies the same kernel. Some older agents reported the build host's kernel. */
 function isSameImage(one: Versions, other: Versions): boolean {
   return one.image !== '' && one.image === other.image;
 }
 
-/** Returns the versions of this machine. `criu`: the words of `criu --version`. */
+/** `criu`: the version from `criu --version`. */
 export async function ownVersions(criu: string, image: string): Promise<Versions> {
-  // In a startup snapshot, os.release() is that of the machine that has built the image.
+  // In a startup snapshot, os.release() returns the build host's kernel.
   const kernel = (await readFile('/proc/sys/kernel/osrelease', 'latin1')).trim();
   return { agent: jobProtocol, kernel, criu, image, features: ownFeatures() };
 }

@@ -1,5 +1,4 @@
-// The keeper, a process that holds the locks of jobs that are away from this home, and the agent's connection to it.
-// Node.js cannot lock files, and the locks have to outlive the agent. flock(2), fcntl(2) on open file description locks, pidfd_getfd(2).
+// The keeper is a helper process that holds remote jobs' locks on their home node, because Node.js cannot lock files and locks must outlive the agent. See flock(2), OFD locks in fcntl(2), pidfd_getfd(2).
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,43 +9,40 @@ import { FarmError, systemCode } from '../../../base/errors.ts';
 import { perlProgram } from '../../../base/perl.ts';
 import lockKeeper from '../../../helpers/lock-keeper.pl' with { type: 'text' };
 
-export type Kind = 'shared' | 'exclusive' | 'none';
+export type LockKind = 'shared' | 'exclusive' | 'none';
 
-/**
- * The orders of the keeper; each but `list` names an open file. `open` takes the file's identity, `DEVICE:INODE`, and its path in hex. `borrow` takes a
- * descriptor of a process, with the flock that is on it. `whole` is flock(2), `range` and `test` are fcntl(2), with offset and length.
- */
-export type Order =
+/** All commands but `list` name an open file. `open` takes `DEVICE:INODE` and the path in hex. `borrow` duplicates a process's descriptor with its flock. `whole` is flock(2); `range` and `test` are fcntl(2) with offset and length. */
+export type KeeperCommand =
   | readonly ['list']
   | readonly ['close', string]
   | readonly ['open', string, string, string, 'whole' | 'part']
   | readonly ['borrow', string, string, number, number]
-  | readonly ['whole', string, Kind]
-  | readonly ['range' | 'test', string, Kind, bigint, bigint];
+  | readonly ['whole', string, LockKind]
+  | readonly ['range' | 'test', string, LockKind, bigint, bigint];
 
 export interface Keeper {
   readonly isConnected: boolean;
-  /** Returns the words of the answer; one order at a time. Throws `FarmError` `locks.keeper`, and it is unknown whether the order was carried out. */
-  order(...order: Order): Promise<readonly string[]>;
+  /** Returns the reply's fields. Send one command at a time. After `FarmError` `locks.keeper` the outcome is unknown. */
+  send(...command: KeeperCommand): Promise<readonly string[]>;
   close(): void;
 }
 
-/** Connects to the keeper at the socket `place`, and starts one in `cgroup` if there is none. Throws `FarmError` `locks.keeper` and system errors. */
-export async function reachKeeper(place: string, cgroup: string): Promise<Keeper> {
-  const socket = await connected(place).catch(async (error: unknown) => {
+/** Starts a keeper in `cgroup` if none is running. Throws `FarmError` `locks.keeper` and system errors. */
+export async function connectToKeeper(socketPath: string, cgroup: string): Promise<Keeper> {
+  const socket = await connected(socketPath).catch(async (error: unknown) => {
     if (!['ENOENT', 'ECONNREFUSED'].includes(systemCode(error) ?? '')) throw error;
-    await startKeeper(place, cgroup);
-    return connected(place);
+    await startKeeper(socketPath, cgroup);
+    return connected(socketPath);
   });
-  const reader = createInterface({ input: socket }).on('error', () => {}); // the order that waits gets the error
+  const reader = createInterface({ input: socket }).on('error', () => {}); // reported to the pending command
   const lines = reader[Symbol.asyncIterator]();
   socket.on('error', () => {}).on('close', () => reader.close());
   return {
     get isConnected() {
       return socket.writable;
     },
-    async order(...order) {
-      socket.write(`${order.join(' ')}\n`);
+    async send(...command) {
+      socket.write(`${command.join(' ')}\n`);
       const line = await lines.next();
       if (line.done === true) throw new FarmError('locks.keeper', 'the process that holds the locks of jobs has ended');
       return line.value.split(' ');
@@ -55,21 +51,21 @@ export async function reachKeeper(place: string, cgroup: string): Promise<Keeper
   };
 }
 
-async function connected(place: string): Promise<Socket> {
-  const socket = connect(place);
+async function connected(socketPath: string): Promise<Socket> {
+  const socket = connect(socketPath);
   await once(socket, 'connect');
   return socket;
 }
 
-async function startKeeper(place: string, cgroup: string): Promise<void> {
-  const child = spawn('perl', ['-e', perlProgram(lockKeeper), '--', place, cgroup, String(constants.O_NOFOLLOW)], {
+async function startKeeper(socketPath: string, cgroup: string): Promise<void> {
+  const child = spawn('perl', ['-e', perlProgram(lockKeeper), '--', socketPath, cgroup, String(constants.O_NOFOLLOW)], {
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
     cwd: '/',
   });
-  const [said] = await Promise.race([once(child.stdout, 'data'), once(child.stderr, 'data'), once(child, 'close')]);
+  const [output] = await Promise.race([once(child.stdout, 'data'), once(child.stderr, 'data'), once(child, 'close')]);
   child.stdout.destroy();
   child.stderr.destroy();
   child.unref();
-  if (String(said) !== '\n') throw new FarmError('locks.keeper', `the process that holds the locks of jobs cannot be started: ${String(said).trim()}`);
+  if (String(output) !== '\n') throw new FarmError('locks.keeper', `the process that holds the locks of jobs cannot be started: ${String(output).trim()}`);
 }

@@ -1,89 +1,88 @@
-// Answers the kernel's calls about locks in the roots of jobs (NLM version 4), by asking each file's home.
-// A home never waits for a lock, so this side asks again for a process that waits. It knows no locks itself: the next agent goes on without a loss.
+// An NLM v4 server for job root mounts that forwards each request to the file's home node. Home nodes never block, so blocking requests are polled. It stores no locks, so an agent restart loses none.
 
 import type { Ipv4 } from '../../../base/addresses.ts';
-import { sentence } from '../../../base/errors.ts';
+import { errorMessage } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Link } from '../../../cluster/link/link.ts';
-import { fileLockCall, type LockRequest, withDigits } from '../../../cluster/messages/locks.ts';
-import { handleBytes, ownerIn } from '../../../nfs/handles.ts';
+import { fileLockCall, type LockRequest, stringifyBigInts } from '../../../cluster/messages/locks.ts';
+import { handleBytes, handleOwner } from '../../../nfs/handles.ts';
 import { readCancelArguments, readLockArguments, readTestArguments, readUnlockArguments } from '../../../nlm/arguments.ts';
 import { extentOf, rangeOf } from '../../../nlm/byte-ranges.ts';
-import { type NlmStatus, nlmProcedures, nlmProgram, type TestArguments, type TestResult, type WantedLock } from '../../../nlm/nlm.ts';
+import { type NlmStatus, nlmProcedures, nlmProgram, type TestArguments, type TestResult, type NlmLock } from '../../../nlm/nlm.ts';
 import { writeStatusResult, writeTestResult } from '../../../nlm/results.ts';
 import type { Body } from '../../../rpc/message.ts';
 import { type Program, programOf } from '../../../rpc/program.ts';
 import { ownerOf } from '../../mfs/owners.ts';
-import { owedUnlocks } from './owed-unlocks.ts';
-import { queues } from './queues.ts';
+import { openPendingUnlocks } from './pending-unlocks.ts';
+import { createKeyedQueue } from './queues.ts';
 
 export interface ManagerOptions {
   readonly link: Pick<Link, 'call'>;
   /** A directory on a tmpfs, for root only. */
   readonly directory: string;
-  /** Tells this boot of the node from others. */
+  /** This node's boot id. */
   readonly boot: string;
-  /** Returns true if a home is given up, and its jobs are being ended. */
+  /** Returns true if a home node was declared lost and its jobs are being killed. */
   readonly isLost: (home: number) => boolean;
-  /** Tells the kernel that a process which waits has its lock. */
+  /** Sends the kernel the GRANTED callback for a blocked request. */
   readonly grant: (root: Ipv4, granted: TestArguments) => Promise<void>;
   readonly log: Log;
 }
 
-/** Pause before the home is asked again for a process that waits, in milliseconds; doubled each time. */
-const pauses = { first: 10, most: 500 } as const;
+/** Exponential backoff for polling a blocked request. */
+const retryDelaysMs = { first: 10, most: 500 } as const;
 
-/** Pause between two looks for homes that are back and are owed unlocks, in milliseconds. */
-const settleEvery = 5000;
+/** How often pending unlocks are retried. */
+const flushIntervalMs = 5000;
 
 const statuses = { granted: 'GRANTED', denied: 'DENIED', stale: 'STALE_FH', failed: 'DENIED_NOLOCKS' } as const;
-/** The status for a home that does not answer: the kernel waits five seconds, and calls again. */
-const silent = 'DENIED_GRACE_PERIOD';
+/** Makes the kernel retry after five seconds. */
+const noReplyStatus = 'DENIED_GRACE_PERIOD';
 
 interface Wait {
   timer?: NodeJS.Timeout;
-  /** True if the home may have granted the lock, and its answer was lost. */
-  isDoubtful: boolean;
+  /** True if the home node's reply was lost. */
+  mayBeGranted: boolean;
 }
 
 export function lockManager({ link, directory, boot, isLost, grant, log }: ManagerOptions): { readonly program: Program; readonly close: () => void } {
-  /** The calls of one owner about one file reach the home in their order. */
-  const inOrder = queues();
+  /** Preserves request order per owner and file. */
+  const inOrder = createKeyedQueue();
   const waits = new Map<string, Wait>();
   const silentHomes = new Set<number>();
   let isClosed = false;
-  const owed = owedUnlocks(directory);
-  const settle = (home: number) => owed.settle(home, (question) => link.call(home, fileLockCall.name, question));
-  const settling = setInterval(() => {
-    for (const home of owed.homes()) if (!isLost(home)) settle(home).catch((error: unknown) => noteSilence(home, error));
-  }, settleEvery).unref();
-  const ownerKey = (root: Ipv4, { svid, handle }: WantedLock): string => `${root} ${svid} ${handle.toString('hex')}`;
+  const pendingUnlocks = openPendingUnlocks(directory);
+  const flushUnlocks = (home: number) => pendingUnlocks.flush(home, (request) => link.call(home, fileLockCall.name, request));
+  const flushTimer = setInterval(() => {
+    for (const home of pendingUnlocks.homes()) if (!isLost(home)) flushUnlocks(home).catch((error: unknown) => logNoReply(home, error));
+  }, flushIntervalMs).unref();
+  const ownerKey = (root: Ipv4, { svid, handle }: NlmLock): string => `${root} ${svid} ${handle.toString('hex')}`;
   const waitKey = (root: Ipv4, { lock, exclusive }: TestArguments): string => `${ownerKey(root, lock)} ${lock.offset} ${lock.length} ${exclusive}`;
 
-  async function askHome(root: Ipv4, act: LockRequest['act'], lock: WantedLock, exclusive: boolean): Promise<Omit<TestResult, 'cookie'>> {
+  async function forwardToHome(root: Ipv4, act: LockRequest['act'], lock: NlmLock, exclusive: boolean): Promise<Omit<TestResult, 'cookie'>> {
     const range = rangeOf(lock);
     if (range === undefined) return { status: 'FBIG' };
     if (lock.handle.length !== handleBytes) return { status: 'STALE_FH' };
-    const home = ownerOf(ownerIn(lock.handle)).node;
-    const question = withDigits({ boot, root, svid: lock.svid, handle: lock.handle.toString('hex'), act, ...range, exclusive } satisfies LockRequest);
+    const home = ownerOf(handleOwner(lock.handle)).node;
+    const request = stringifyBigInts({ boot, root, svid: lock.svid, handle: lock.handle.toString('hex'), act, ...range, exclusive } satisfies LockRequest);
     if (isLost(home)) {
       if (act !== 'unlock') return { status: 'STALE_FH' };
-      owed.add(home, question);
-      return { status: 'GRANTED' }; // a process cannot end before it has freed its locks
+      pendingUnlocks.add(home, request);
+      return { status: 'GRANTED' }; // a process cannot exit until its locks are released
     }
     try {
-      await settle(home);
-      const { outcome, conflict } = fileLockCall.answer(await link.call(home, fileLockCall.name, question));
+      await flushUnlocks(home);
+      const { outcome, conflict } = fileLockCall.readReply(await link.call(home, fileLockCall.name, request));
       silentHomes.delete(home);
       return { status: statuses[outcome], holder: conflict && { ...extentOf(conflict), exclusive: conflict.exclusive, svid: 0, ownerHandle: Buffer.alloc(0) } };
     } catch (error) {
-      noteSilence(home, error);
-      return { status: silent };
+      logNoReply(home, error);
+      return { status: noReplyStatus };
     }
   }
 
-  function noteSilence(home: number, error: unknown): void {
-    if (!silentHomes.has(home)) log('warn', 'locks.unanswered', { home, reason: sentence(error) });
+  function logNoReply(home: number, error: unknown): void {
+    if (!silentHomes.has(home)) log('warn', 'locks.unanswered', { home, reason: errorMessage(error) });
     silentHomes.add(home);
   }
 
@@ -94,24 +93,24 @@ export function lockManager({ link, directory, boot, isLost, grant, log }: Manag
     return wait;
   }
 
-  /** Asks for the lock of a process that would wait for it, and goes on asking as long as the answer is BLOCKED. */
-  async function lockOrWait(root: Ipv4, args: TestArguments, pause: number): Promise<NlmStatus> {
+  /** Handles a blocking lock request, polling while it is denied. */
+  async function lockOrWait(root: Ipv4, args: TestArguments, delayMs: number): Promise<NlmStatus> {
     const key = waitKey(root, args);
     endWait(key);
-    const { status } = await askHome(root, 'lock', args.lock, args.exclusive);
-    if (status !== 'DENIED' && status !== silent) return status;
-    const wait: Wait = { isDoubtful: status === silent };
-    const again = async (): Promise<void> => {
-      // The kernel hears of a failure when it calls again by itself.
-      if (waits.get(key) === wait && (await lockOrWait(root, args, Math.min(pause * 2, pauses.most))) === 'GRANTED') await grant(root, args);
+    const { status } = await forwardToHome(root, 'lock', args.lock, args.exclusive);
+    if (status !== 'DENIED' && status !== noReplyStatus) return status;
+    const wait: Wait = { mayBeGranted: status === noReplyStatus };
+    const retry = async (): Promise<void> => {
+      // The kernel learns of failures on its own retry.
+      if (waits.get(key) === wait && (await lockOrWait(root, args, Math.min(delayMs * 2, retryDelaysMs.most))) === 'GRANTED') await grant(root, args);
     };
-    const failed = (error: unknown) => log('warn', 'root.socket', { reason: sentence(error) });
-    if (!isClosed) wait.timer = setTimeout(() => inOrder(ownerKey(root, args.lock), again).catch(failed), pause);
+    const failed = (error: unknown) => log('warn', 'root.socket', { reason: errorMessage(error) });
+    if (!isClosed) wait.timer = setTimeout(() => inOrder(ownerKey(root, args.lock), retry).catch(failed), delayMs);
     waits.set(key, wait);
     return 'BLOCKED';
   }
 
-  async function answered(root: Ipv4, { cookie, lock }: Omit<TestArguments, 'exclusive'>, act: () => Promise<NlmStatus>): Promise<Body> {
+  async function replyWith(root: Ipv4, { cookie, lock }: Omit<TestArguments, 'exclusive'>, act: () => Promise<NlmStatus>): Promise<Body> {
     const status = await inOrder(ownerKey(root, lock), act);
     return { encode: (writer) => writeStatusResult(writer, 4, { cookie, status }) };
   }
@@ -119,29 +118,29 @@ export function lockManager({ link, directory, boot, isLost, grant, log }: Manag
   const program = programOf(nlmProgram, 4, nlmProcedures, {
     async TEST({ client }, reader) {
       const { cookie, lock, exclusive } = readTestArguments(reader, 4);
-      const result = await askHome(client, 'test', lock, exclusive);
+      const result = await forwardToHome(client, 'test', lock, exclusive);
       return { encode: (writer) => writeTestResult(writer, 4, { cookie, ...result }) };
     },
     LOCK({ client }, reader) {
       const args = readLockArguments(reader, 4);
-      const once = async () => (await askHome(client, 'lock', args.lock, args.exclusive)).status;
-      return answered(client, args, args.block ? () => lockOrWait(client, args, pauses.first) : once);
+      const once = async () => (await forwardToHome(client, 'lock', args.lock, args.exclusive)).status;
+      return replyWith(client, args, args.block ? () => lockOrWait(client, args, retryDelaysMs.first) : once);
     },
-    // After DENIED the kernel unlocks, which is right if the home may have granted the lock.
+    // DENIED makes the kernel unlock, which is needed if the lock may have been granted.
     CANCEL({ client }, reader) {
       const args = readCancelArguments(reader, 4);
-      return answered(client, args, async () => (endWait(waitKey(client, args))?.isDoubtful === false ? 'GRANTED' : 'DENIED'));
+      return replyWith(client, args, async () => (endWait(waitKey(client, args))?.mayBeGranted === false ? 'GRANTED' : 'DENIED'));
     },
     UNLOCK({ client }, reader) {
       const args = readUnlockArguments(reader, 4);
-      return answered(client, args, async () => (await askHome(client, 'unlock', args.lock, false)).status);
+      return replyWith(client, args, async () => (await forwardToHome(client, 'unlock', args.lock, false)).status);
     },
   });
   return {
     program,
     close() {
       isClosed = true;
-      clearInterval(settling);
+      clearInterval(flushTimer);
       for (const key of [...waits.keys()]) endWait(key);
     },
   };

@@ -1,12 +1,12 @@
-// Runs work that has the same key one after the other.
+// Serializes asynchronous work per key.
 
-export function queues(): <Value>(key: string, work: () => Promise<Value>) => Promise<Value> {
-  const lasts = new Map<string, Promise<unknown>>();
+export function createKeyedQueue(): <Value>(key: string, work: () => Promise<Value>) => Promise<Value> {
+  const tails = new Map<string, Promise<unknown>>();
   return (key, work) => {
-    const result = (lasts.get(key) ?? Promise.resolve()).then(work);
-    const leave = (): boolean => lasts.get(key) === last && lasts.delete(key);
+    const result = (tails.get(key) ?? Promise.resolve()).then(work);
+    const leave = (): boolean => tails.get(key) === last && tails.delete(key);
     const last = result.then(leave, leave); // the caller gets the error
-    lasts.set(key, last);
+    tails.set(key, last);
     return result;
   };
 }

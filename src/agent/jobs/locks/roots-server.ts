@@ -1,13 +1,13 @@
-// Serves the kernel in the network of the roots, all on one port: NFS, the lock manager, and the port mapper and status monitor that locking needs.
+// Serves NFS, NLM, portmap and the status monitor on one port in the network namespace of the job roots.
 
 import { readFileSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Ipv4 } from '../../../base/addresses.ts';
-import { sentence } from '../../../base/errors.ts';
-import { whole } from '../../../base/fields.ts';
+import { errorMessage } from '../../../base/errors.ts';
+import { integer } from '../../../base/fields.ts';
 import type { Log } from '../../../base/log.ts';
-import { shape } from '../../../cluster/messages/shapes.ts';
+import { objectSchema } from '../../../cluster/messages/schema.ts';
 import { writeTestArguments } from '../../../nlm/arguments.ts';
 import { nlmProcedures, nlmProgram, type TestArguments } from '../../../nlm/nlm.ts';
 import { nsmProcedures, nsmProgram, nsmVersion, writeMonitorResult } from '../../../nlm/nsm.ts';
@@ -20,7 +20,7 @@ import { readString } from '../../../rpc/xdr.ts';
 import { rootOptions } from '../../mfs/mount-options.ts';
 import { rootsPath } from '../../mfs/node-relay.ts';
 import type { MfsService } from '../../mfs/server.ts';
-import { jsonIn, replaceFile } from '../job/kept-file.ts';
+import { readJsonIfExists, replaceFile } from '../job/state-file.ts';
 import { lockManager, type ManagerOptions } from './lock-manager.ts';
 import { hasNetwork, mountIn, openSockets, type Sockets } from './private-network.ts';
 
@@ -36,7 +36,7 @@ export interface RootsServer {
   close(): Promise<void>;
 }
 
-/** Begins to serve with the first mount, or at once if a previous agent has mounted roots. */
+/** Starts listening on the first mount, or at once if a previous agent mounted roots. */
 export async function startRootsServer({ directory, nfs, wake, ...options }: RootsServerOptions): Promise<RootsServer> {
   const { log } = options;
   await mkdir(directory, { recursive: true, mode: 0o700 });
@@ -49,7 +49,7 @@ export async function startRootsServer({ directory, nfs, wake, ...options }: Roo
   function open(): Promise<Sockets> {
     sockets ??= openSockets(network, acceptor.accept).then(
       (opened) => {
-        for (const each of [opened.listener, opened.datagrams]) each.on('error', (error) => log('warn', 'root.socket', { reason: sentence(error) }));
+        for (const each of [opened.listener, opened.datagrams]) each.on('error', (error) => log('warn', 'root.socket', { reason: errorMessage(error) }));
         return opened;
       },
       (error: unknown) => {
@@ -60,14 +60,14 @@ export async function startRootsServer({ directory, nfs, wake, ...options }: Roo
     return sockets;
   }
 
-  /** Tells the kernel that a process which waits has its lock. If that is lost, the kernel asks again after 30 s. */
+  /** Sends the GRANTED callback. If it is lost, the kernel retries after 30 s. */
   async function grant(root: Ipv4, granted: TestArguments): Promise<void> {
-    const { port } = jsonIn(portFile, shape({ port: whole })) ?? {};
+    const { port } = readJsonIfExists(portFile, objectSchema({ port: integer })) ?? {};
     const call = encodeCall(0, { program: nlmProgram, version: 4, procedure: nlmProcedures.GRANTED }, (writer) => writeTestArguments(writer, 4, granted));
     (await open()).datagrams.send(call, port, root);
   }
 
-  if (hasNetwork(network)) open().catch((error: unknown) => log('error', 'root.socket', { reason: sentence(error) }));
+  if (hasNetwork(network)) open().catch((error: unknown) => log('error', 'root.socket', { reason: errorMessage(error) }));
   return {
     async mount(at, home, address) {
       await Promise.all([open(), wake(home)]);
@@ -75,38 +75,32 @@ export async function startRootsServer({ directory, nfs, wake, ...options }: Roo
     },
     async close() {
       manager.close();
-      const opened = await sockets?.catch(() => undefined); // whoever has asked for the sockets gets the error
+      const opened = await sockets?.catch(() => undefined); // already reported to the caller of `open`
       for (const each of [opened?.listener, opened?.datagrams]) each?.close();
       await acceptor.close();
     },
   };
 }
 
-/** Longest name of a network, and longest address, in bytes. */
-const wordMax = 256;
+/** Limit for a netid or universal address. */
+const maxStringBytes = 256;
 
 const number = (value: number): Body => ({ encode: (writer) => writer.u32(value) });
 
-/**
- * Returns the part of a port mapper (RFC 1833) that the kernel uses. Version 2 names the agent's port for every program. By version 4 the kernel's lock manager
- * says on which port it takes calls.
- */
-function portMapper(note: (port: number) => void): Program {
-  const asking = programOf(portmapProgram, 2, { GETPORT: 3 }, { GETPORT: () => number(portmapPort) });
+/** The subset of RFC 1833 that the kernel uses. Version 2 returns the agent's port for every program; version 4 receives lockd's callback port. */
+function portMapper(onLockdPort: (port: number) => void): Program {
+  const version2 = programOf(portmapProgram, 2, { GETPORT: 3 }, { GETPORT: () => number(portmapPort) });
   const SET: Procedure['run'] = (_caller, args) => {
-    const [program, _version, network, address] = [args.u32(), args.u32(), readString(args, wordMax), readString(args, wordMax)];
+    const [program, _version, network, address] = [args.u32(), args.u32(), readString(args, maxStringBytes), readString(args, maxStringBytes)];
     const [high = 0, low = 0] = address.split('.').slice(-2).map(Number);
-    if (program === nlmProgram && network === 'udp') note(high * 256 + low);
+    if (program === nlmProgram && network === 'udp') onLockdPort(high * 256 + low);
     return number(1);
   };
-  const telling = programOf(portmapProgram, 4, { SET: 1, UNSET: 2 }, { SET, UNSET: () => number(1) });
-  return { number: portmapProgram, versions: new Map([...asking.versions, ...telling.versions]) };
+  const version4 = programOf(portmapProgram, 4, { SET: 1, UNSET: 2 }, { SET, UNSET: () => number(1) });
+  return { number: portmapProgram, versions: new Map([...version2.versions, ...version4.versions]) };
 }
 
-/**
- * Answers in place of rpc.statd, without which the kernel takes no lock. The kernel has one state number for all networks and takes it from each answer, so
- * the answer repeats that number.
- */
+/** Stub for rpc.statd, which the kernel requires for locking. Echoes the kernel's state number, which is global across namespaces and overwritten by each reply. */
 const statusMonitor = programOf(nsmProgram, nsmVersion, nsmProcedures, {
   MON: () => ({ encode: (writer) => writeMonitorResult(writer, { accepted: true, state: kernelState() }) }),
   UNMON: () => number(kernelState()),

@@ -1,82 +1,77 @@
-// Sends and receives the streams of a job at one end: at the job's home, or at the node where the job runs.
-// An endpoint outlives its connections. Bytes that the other side did not receive before a break are sent again over the next connection.
+// One end of a job's streams, on its home node or current node. Survives reconnects and retransmits unacknowledged bytes.
 
 import type { Duplex, Readable } from 'node:stream';
 import { WireError } from '../../../base/errors.ts';
-import { type Channel, encodeStreamFrame, pieceMax, type StreamFrame, streamFrames } from '../../../cluster/messages/stream-frames.ts';
-import type { EndpointState } from '../job/kept-streams.ts';
-import { Arriving, type Sink } from './arriving.ts';
-import { type Again, type Incoming, Outgoing } from './channel.ts';
+import { type Channel, encodeStreamFrame, maxFramePayloadBytes, type StreamFrame, streamFrameDecoder } from '../../../cluster/messages/stream-frames.ts';
+import type { EndpointState } from '../job/saved-streams.ts';
+import { ChannelReceiver, type Sink } from './channel-receiver.ts';
+import { type ReplayMode, type Incoming, Outgoing } from './channel.ts';
 
 export interface EndpointOptions {
-  /** Channels that go out from here, each with the offset at which it begins. */
+  /** Outgoing channels with their starting offsets. */
   readonly sends: Readonly<Partial<Record<Channel, number>>>;
-  /** Says how a channel goes on if its job was made again from a checkpoint. */
-  readonly again?: Readonly<Partial<Record<Channel, Again>>>;
-  /** Channels that arrive here, each with the offset at which it begins. `sink` gets at most `piece` bytes at once. */
-  readonly receives: Readonly<Partial<Record<Channel, { readonly from: number; readonly sink: Sink; readonly onEnd?: () => void; readonly piece?: number }>>>;
-  /** Called when a channel may have room for more bytes. */
-  readonly onRoom: () => void;
-  /** Called when the other side does not read this channel any more. */
+  /** Per-channel behaviour after a restore from a checkpoint. */
+  readonly again?: Readonly<Partial<Record<Channel, ReplayMode>>>;
+  /** Incoming channels with their starting offsets, sinks and maximum write sizes. */
+  readonly receives: Readonly<Partial<Record<Channel, { readonly from: number; readonly sink: Sink; readonly onEnd?: () => void; readonly chunkBytes?: number }>>>;
+  /** Called when a channel's window may have opened. */
+  readonly onWritable: () => void;
+  /** Called when the peer stops reading a channel. */
   readonly onGone: (channel: Channel) => void;
   /** Called when the other side does not know the job. */
   readonly onUnknown?: () => void;
-  /** Called when the other side has said how far it is. */
+  /** Called on each acknowledgement. */
   readonly onProgress?: () => void;
-  /** Called when the connection has ended and was not replaced. `why` is set if the other side broke the protocol. */
+  /** Called when the connection is lost. `why` is set for protocol violations. */
   readonly onLost: (why: string | undefined) => void;
 }
 
 export class Endpoint {
   private readonly out = new Map<Channel, Outgoing>();
-  private readonly arriving = new Map<Channel, Arriving>();
+  private readonly receivers = new Map<Channel, ChannelReceiver>();
   private readonly options: EndpointOptions;
   private stream: Duplex | undefined;
-  /** Channels whose receiver has said on this connection how far it is. Nothing is sent on a channel before that. */
+  /** Channels acknowledged on this connection. Only these may send. */
   private readonly ready = new Set<Channel>();
   /** Channels whose end was sent on this connection. */
   private readonly endsSent = new Set<Channel>();
-  /** Channels for which `tellSoon` is about to call `tell`. */
-  private readonly toTell = new Set<Channel>();
+  private readonly pendingAcks = new Set<Channel>();
 
-  /**
-   * `before`: the state of the endpoint of the previous agent. It replaces the offsets in `options`, and nothing that has arrived is handed on until
-   * `unpause`.
-   */
+  /** `before`, the previous agent's state, overrides the offsets in `options` and starts the endpoint paused. */
   constructor(options: EndpointOptions, before?: EndpointState) {
     this.options = options;
     for (const [name, from] of Object.entries(options.sends)) {
       const [channel, state] = [name as Channel, before?.sends[name as Channel]];
       this.out.set(channel, state === undefined ? new Outgoing(from, options.again?.[channel]) : Outgoing.from(state, options.again?.[channel]));
     }
-    for (const [name, { from, sink, onEnd = () => {}, piece = pieceMax }] of Object.entries(options.receives)) {
+    for (const [name, { from, sink, onEnd = () => {}, chunkBytes = maxFramePayloadBytes }] of Object.entries(options.receives)) {
       const channel = name as Channel;
-      this.arriving.set(channel, new Arriving({ from, sink, onEnd, piece, onUsed: () => this.tellSoon(channel) }, before?.receives[channel]));
+      this.receivers.set(channel, new ChannelReceiver({ from, sink, onEnd, chunkBytes, onUsed: () => this.scheduleAck(channel) }, before?.receives[channel]));
     }
   }
 
   state(): EndpointState {
     return {
       sends: Object.fromEntries([...this.out].map(([channel, out]) => [channel, out.state()])),
-      receives: Object.fromEntries([...this.arriving].map(([channel, here]) => [channel, here.state()])),
+      receives: Object.fromEntries([...this.receivers].map(([channel, receiver]) => [channel, receiver.state()])),
     };
   }
 
-  /** Throws `WireError` `job.frame` if nothing goes out on this channel. */
+  /** Throws `WireError` `job.frame` unless the channel is outgoing. */
   sending(channel: Channel): Outgoing {
     const out = this.out.get(channel);
     if (out === undefined) throw new WireError('job.frame', 1, `nothing goes out on ${channel}`);
     return out;
   }
 
-  /** Throws `WireError` `job.frame` if nothing arrives on this channel. */
+  /** Throws `WireError` `job.frame` unless the channel is incoming. */
   receiving(channel: Channel): Incoming {
-    return this.arrivingOn(channel).incoming;
+    return this.receiverOf(channel).incoming;
   }
 
-  /** Returns the bytes that have arrived on this channel and that the sink has not finished. */
+  /** Returns the received but unconsumed bytes. */
   unused(channel: Channel): Buffer {
-    return this.arrivingOn(channel).state().rest;
+    return this.receiverOf(channel).state().rest;
   }
 
   /** True once the other side has answered on this connection. */
@@ -84,11 +79,11 @@ export class Endpoint {
     return this.ready.size > 0;
   }
 
-  /** Goes on over `stream`, which replaces the previous connection. */
+  /** Replaces the current connection with `stream`. */
   connect(stream: Duplex): void {
     this.drop();
     this.stream = stream;
-    const cut = streamFrames();
+    const decode = streamFrameDecoder();
     const lost = (why?: string) => {
       if (this.stream !== stream) return;
       this.drop();
@@ -105,14 +100,14 @@ export class Endpoint {
     stream.on('data', (chunk: Buffer) => {
       if (this.stream !== stream) return;
       try {
-        for (const frame of cut(chunk)) this.handle(frame);
+        for (const frame of decode(chunk)) this.handle(frame);
       } catch (error) {
         if (!(error instanceof WireError)) throw error;
         lost(error.message);
       }
     });
-    for (const [channel, { isGone }] of this.arriving) {
-      this.tell(channel);
+    for (const [channel, { isGone }] of this.receivers) {
+      this.sendAck(channel);
       if (isGone) this.send({ kind: 'gone', channel });
     }
   }
@@ -126,18 +121,18 @@ export class Endpoint {
     stream?.destroy();
   }
 
-  give(channel: Channel, bytes: Buffer): void {
+  write(channel: Channel, bytes: Buffer): void {
     if (bytes.length === 0) return;
-    this.sending(channel).give(bytes);
+    this.sending(channel).append(bytes);
     this.pump();
   }
 
-  /** Reads from a stream as much as the channel has room for. */
+  /** Reads from a stream until the channel's window is full. */
   fill(channel: Channel, from: Readable): void {
-    while (this.sending(channel).room > 0) {
+    while (this.sending(channel).freeWindow > 0) {
       const chunk: Buffer | null = from.read();
       if (chunk === null) return;
-      this.give(channel, chunk);
+      this.write(channel, chunk);
     }
   }
 
@@ -146,27 +141,27 @@ export class Endpoint {
     this.pump();
   }
 
-  /** Drops everything that arrives on this channel from now on, and tells the other side. */
+  /** Drops further input on this channel and notifies the peer. */
   discard(channel: Channel): void {
-    const here = this.arrivingOn(channel);
-    if (here.isGone) return;
+    const receiver = this.receiverOf(channel);
+    if (receiver.isGone) return;
     this.send({ kind: 'gone', channel });
-    here.discard();
+    receiver.discard();
   }
 
-  /** Hands nothing more to the sinks until `unpause`. */
+  /** Stops delivery to the sinks until `unpause`. */
   pause(): void {
-    for (const here of this.arriving.values()) here.pause();
+    for (const receiver of this.receivers.values()) receiver.pause();
   }
 
-  /** Pauses, and settles when the writes of the sinks that are finished by now have been counted, which takes two turns of the event loop. */
-  async quiet(): Promise<void> {
+  /** Pauses, then waits two event loop turns for completed writes to be counted. */
+  async quiesce(): Promise<void> {
     this.pause();
     for (let turn = 0; turn < 2; turn += 1) await new Promise((resolve) => setImmediate(resolve));
   }
 
   unpause(): void {
-    for (const here of this.arriving.values()) here.unpause();
+    for (const receiver of this.receivers.values()) receiver.unpause();
   }
 
   private send(frame: StreamFrame): boolean {
@@ -176,8 +171,8 @@ export class Endpoint {
   private handle(frame: StreamFrame): void {
     switch (frame.kind) {
       case 'data':
-        this.arrivingOn(frame.channel).take(frame.offset, frame.bytes);
-        this.tellSoon(frame.channel);
+        this.receiverOf(frame.channel).take(frame.offset, frame.bytes);
+        this.scheduleAck(frame.channel);
         return;
       case 'have': {
         const out = this.sending(frame.channel);
@@ -186,11 +181,11 @@ export class Endpoint {
         this.ready.add(frame.channel);
         this.options.onProgress?.();
         this.pump();
-        this.options.onRoom();
+        this.options.onWritable();
         return;
       }
       case 'end':
-        this.arrivingOn(frame.channel).finish(frame.offset);
+        this.receiverOf(frame.channel).finish(frame.offset);
         return;
       case 'gone':
         this.sending(frame.channel); // throws if the frame names a wrong channel
@@ -202,19 +197,19 @@ export class Endpoint {
     }
   }
 
-  /** Tells the other side soon how far this channel is: once for everything that happens until then. */
-  private tellSoon(channel: Channel): void {
-    if (this.toTell.size === 0) {
+  /** Coalesces acknowledgements until the next event loop turn. */
+  private scheduleAck(channel: Channel): void {
+    if (this.pendingAcks.size === 0) {
       setImmediate(() => {
-        const channels = [...this.toTell];
-        this.toTell.clear();
-        if (this.stream !== undefined) for (const each of channels) this.tell(each);
+        const channels = [...this.pendingAcks];
+        this.pendingAcks.clear();
+        if (this.stream !== undefined) for (const each of channels) this.sendAck(each);
       });
     }
-    this.toTell.add(channel);
+    this.pendingAcks.add(channel);
   }
 
-  private tell(channel: Channel): void {
+  private sendAck(channel: Channel): void {
     const { received, used } = this.receiving(channel);
     this.send({ kind: 'have', channel, received, used });
   }
@@ -223,9 +218,9 @@ export class Endpoint {
     for (const [channel, out] of this.out) {
       if (!this.ready.has(channel)) continue;
       while (this.stream !== undefined && !this.stream.writableNeedDrain) {
-        const piece = out.next(pieceMax);
-        if (piece === undefined) break;
-        this.send({ kind: 'data', channel, ...piece });
+        const chunk = out.next(maxFramePayloadBytes);
+        if (chunk === undefined) break;
+        this.send({ kind: 'data', channel, ...chunk });
       }
       if (!out.ended || out.sent < out.end || this.endsSent.has(channel) || this.stream === undefined) continue;
       this.endsSent.add(channel);
@@ -233,10 +228,10 @@ export class Endpoint {
     }
   }
 
-  /** Throws `WireError` `job.frame` if nothing arrives on this channel. */
-  private arrivingOn(channel: Channel): Arriving {
-    const here = this.arriving.get(channel);
-    if (here === undefined) throw new WireError('job.frame', 1, `nothing comes on ${channel}`);
-    return here;
+  /** Throws `WireError` `job.frame` unless the channel is incoming. */
+  private receiverOf(channel: Channel): ChannelReceiver {
+    const receiver = this.receivers.get(channel);
+    if (receiver === undefined) throw new WireError('job.frame', 1, `nothing comes on ${channel}`);
+    return receiver;
   }
 }

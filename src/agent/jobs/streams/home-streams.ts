@@ -1,14 +1,13 @@
-// Carries the streams of a job at its home, between the FIFOs of the deputy and the job, wherever the job runs.
-// The deputy is the mosrun process that the user started: it prints the job's output and reads the job's input.
+// The home node's end of a job's streams. Relays between the job and the FIFOs of its deputy, the user's mosrun process.
 
 import type { Duplex, Readable, Writable } from 'node:stream';
 import { FarmError } from '../../../base/errors.ts';
-import type { StreamPositions } from '../../../cluster/messages/luggage.ts';
+import type { StreamPositions } from '../../../cluster/messages/job-metadata.ts';
 import { encodeStreamFrame } from '../../../cluster/messages/stream-frames.ts';
 import { type Control, type Ended, type JobEvent, readJobEvent, type StreamsHeader } from '../../../cluster/messages/streams.ts';
-import type { EndpointState, HomeStreamsState } from '../job/kept-streams.ts';
+import type { EndpointState, HomeStreamsState } from '../job/saved-streams.ts';
 import { Endpoint, type EndpointOptions } from './endpoint.ts';
-import { atomicBytes, readAll } from './pipes.ts';
+import { atomicWriteBytes, readAll } from './pipes.ts';
 import { encodeLine, lineReader } from './text-lines.ts';
 import { writeAndWait } from './write-and-wait.ts';
 
@@ -17,7 +16,7 @@ export interface DeputyPipes {
   /** Input that the deputy has read for the job. */
   readonly input: Readable;
   readonly output: Writable;
-  /** Standard error of the deputy; undefined if the job's errors go with its output. */
+  /** The deputy's stderr; undefined if merged with stdout. */
   readonly errors: Writable | undefined;
 }
 
@@ -26,8 +25,7 @@ export interface HomeStreamsOptions {
   readonly onStopped: () => void;
   /** Called when the job has ended and all its output has been written to the deputy. */
   readonly onEnded: (ended: Ended) => void;
-  /** Called when the other side has sent something that no agent sends. */
-  readonly onFault: (why: string) => void;
+  readonly onProtocolError: (why: string) => void;
 }
 
 export class HomeStreams {
@@ -35,7 +33,7 @@ export class HomeStreams {
   private endpoint: Endpoint | undefined;
   private ended: Ended | undefined;
   private isInputEnded = false;
-  /** Input that the previous agent had read and not sent: it goes before everything that is read now. */
+  /** Input that the previous agent read but did not send. Precedes new input. */
   private inheritedInput: Buffer = Buffer.alloc(0);
   private isInputDiscarded = false;
   private readonly pendingControls: Control[] = [];
@@ -54,30 +52,30 @@ export class HomeStreams {
     for (const event of ['end', 'close']) options.pipes.input.on(event, () => this.endInput());
   }
 
-  /** Goes on over a connection that the job's node has opened. */
+  /** Accepts a connection from the job's node. */
   connect(stream: Duplex, header: StreamsHeader): void {
     if (this.endpoint === undefined) {
       this.endpoint = this.newEndpoint(header);
-      for (const channel of ['input', 'control'] as const) this.endpoint.give(channel, Buffer.from(header.unused[channel], 'base64'));
+      for (const channel of ['input', 'control'] as const) this.endpoint.write(channel, Buffer.from(header.unused[channel], 'base64'));
     }
     this.endpoint.connect(stream);
     this.readInput();
     this.endInput();
-    for (const order of this.pendingControls.splice(0)) this.endpoint.give('control', encodeLine(order));
+    for (const message of this.pendingControls.splice(0)) this.endpoint.write('control', encodeLine(message));
   }
 
-  control(order: Control): void {
-    if (this.endpoint === undefined) this.pendingControls.push(order);
-    else this.endpoint.give('control', encodeLine(order));
+  control(message: Control): void {
+    if (this.endpoint === undefined) this.pendingControls.push(message);
+    else this.endpoint.write('control', encodeLine(message));
   }
 
-  /** Keeps the input and the orders from these offsets on, for a job that may go back to a checkpoint. `undefined`: all that is still kept. */
-  keep(from: { readonly input: number; readonly control: number } | undefined): void {
-    if (this.endpoint === undefined) throw new FarmError('job.starting', 'the job is not connected with its home yet', 'say it again in a second');
+  /** Retains input and control messages from these offsets for checkpoint replay; by default all still buffered. */
+  retainFrom(from: { readonly input: number; readonly control: number } | undefined): void {
+    if (this.endpoint === undefined) throw new FarmError('job.starting', 'the job is not connected with its home yet', 'try again in a second');
     for (const channel of ['input', 'control'] as const) this.endpoint.sending(channel).hold(from?.[channel] ?? 0);
   }
 
-  /** Returns the offsets at which a job goes on whose node does not know them. Undefined if the job has not connected with this home yet. */
+  /** Returns the resume offsets for a node that lost its own; undefined if the job has not connected yet. */
   positions(): StreamPositions | undefined {
     const from = this.endpoint;
     if (from === undefined) return undefined;
@@ -87,12 +85,12 @@ export class HomeStreams {
     return { input, control, inputEnded: false, output: received('output'), errors: received('errors'), events: received('events') };
   }
 
-  /** Returns true if this home still has all bytes that a job at these offsets needs. */
-  canFollow({ at }: StreamsHeader): boolean {
-    return this.endpoint === undefined || (['input', 'control'] as const).every((channel) => this.endpoint?.sending(channel).reaches(at[channel]));
+  /** Returns true if all bytes from these offsets on are still buffered. */
+  canResume({ at }: StreamsHeader): boolean {
+    return this.endpoint === undefined || (['input', 'control'] as const).every((channel) => this.endpoint?.sending(channel).canResendFrom(at[channel]));
   }
 
-  /** True if the job has ended and all its output has arrived here; the deputy may still have to take some of it. */
+  /** True once the exit and all output have arrived, even if the deputy has not read them. */
   get isComplete(): boolean {
     const isHere = (channel: 'output' | 'errors') =>
       this.endpoint !== undefined && this.endpoint.receiving(channel).end === this.endpoint.receiving(channel).received;
@@ -104,8 +102,8 @@ export class HomeStreams {
     this.endpoint?.drop();
   }
 
-  /** Takes over the state that the previous agent left; called before the job connects. */
-  goOn(state: HomeStreamsState): void {
+  /** Loads the previous agent's state. Call before the job connects. */
+  restoreState(state: HomeStreamsState): void {
     this.ended = state.ended;
     this.pendingControls.unshift(...state.orders);
     this.inheritedInput = state.input;
@@ -117,12 +115,9 @@ export class HomeStreams {
     this.readInput();
   }
 
-  /**
-   * Ends the streams for this agent, and returns their state for the next one. `unread` closes the FIFOs, and returns the bytes that lie in the FIFO of the
-   * input.
-   */
+  /** Detaches and returns the state for the next agent. `unread` closes the FIFOs and returns the remaining input. */
   async leave(unread: () => Buffer): Promise<HomeStreamsState> {
-    await this.endpoint?.quiet();
+    await this.endpoint?.quiesce();
     const taken = this.isInputDiscarded ? [this.inheritedInput] : [this.inheritedInput, readAll(this.options.pipes.input)];
     const state = { endpoint: this.endpoint?.state(), orders: this.pendingControls, ended: this.ended };
     this.endpoint?.drop();
@@ -134,29 +129,29 @@ export class HomeStreams {
     const options: EndpointOptions = {
       sends: { input: at.input, control: at.control },
       receives: {
-        output: { from: at.output, sink: (bytes) => writeAndWait(this.outputs.output, bytes), onEnd: () => this.endOutput('output'), piece: atomicBytes },
-        errors: { from: at.errors, sink: (bytes) => writeAndWait(this.outputs.errors, bytes), onEnd: () => this.endOutput('errors'), piece: atomicBytes },
+        output: { from: at.output, sink: (bytes) => writeAndWait(this.outputs.output, bytes), onEnd: () => this.endOutput('output'), chunkBytes: atomicWriteBytes },
+        errors: { from: at.errors, sink: (bytes) => writeAndWait(this.outputs.errors, bytes), onEnd: () => this.endOutput('errors'), chunkBytes: atomicWriteBytes },
         events: { from: at.events, sink: lineReader(readJobEvent, (event) => this.handleEvent(event)) },
       },
-      onRoom: () => this.readInput(),
+      onWritable: () => this.readInput(),
       onGone: (channel) => {
         if (channel !== 'input' || this.isInputDiscarded) return;
-        this.isInputDiscarded = true; // whoever writes into the deputy's input shall notice
+        this.isInputDiscarded = true; // propagate the broken pipe to the writer
         this.options.pipes.input.destroy();
       },
       onLost: (why) => {
-        if (why !== undefined) this.options.onFault(why);
+        if (why !== undefined) this.options.onProtocolError(why);
       },
     };
-    const made = new Endpoint(options, before);
-    for (const channel of ['output', 'errors'] as const) if (this.outputs[channel].destroyed) made.discard(channel);
-    return made;
+    const created = new Endpoint(options, before);
+    for (const channel of ['output', 'errors'] as const) if (this.outputs[channel].destroyed) created.discard(channel);
+    return created;
   }
 
-  /** Reads as much of the deputy's input as there is room for. */
+  /** Reads the deputy's input until the window is full. */
   private readInput(): void {
     if (this.endpoint === undefined || this.isInputDiscarded) return;
-    if (this.inheritedInput.length > 0) this.endpoint.give('input', this.inheritedInput);
+    if (this.inheritedInput.length > 0) this.endpoint.write('input', this.inheritedInput);
     this.inheritedInput = Buffer.alloc(0);
     this.endpoint.fill('input', this.options.pipes.input);
     if (this.options.pipes.input.readableEnded) this.endInput();
@@ -172,7 +167,7 @@ export class HomeStreams {
   private async handleEvent(event: JobEvent): Promise<void> {
     if ('stopped' in event) this.options.onStopped();
     else if (this.ended === undefined) {
-      // The end of the job is the last event. The end of the channel may never arrive: the job's node closes the connection once this event is acknowledged.
+      // Exit is the last event. Do not wait for the channel's end: the peer disconnects once this event is acknowledged.
       this.ended = event.ended;
       this.reportIfComplete();
     }
@@ -188,7 +183,7 @@ export class HomeStreams {
 }
 
 /** Tells a node that this home does not know the job, or expects it at another node. */
-export function sayUnknown(stream: Duplex): void {
+export function rejectUnknownJob(stream: Duplex): void {
   stream.on('error', () => stream.destroy());
   stream.resume();
   stream.end(encodeStreamFrame({ kind: 'unknown' }));

@@ -1,7 +1,7 @@
-// Joins the pipes of a job with its streams: hands the job what its home sends, and reads the job's output for the home.
+// Connects a job's pipes to its stream channels.
 
 import type { Readable } from 'node:stream';
-import { sentence } from '../../../base/errors.ts';
+import { errorMessage } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Channel } from '../../../cluster/messages/stream-frames.ts';
 import type { Control } from '../../../cluster/messages/streams.ts';
@@ -11,8 +11,8 @@ import { readAll } from './pipes.ts';
 import { encodeLine } from './text-lines.ts';
 import { writeAndWait } from './write-and-wait.ts';
 
-/** The byte that a terminal sends for Ctrl-Z, and the pauses before each look at the terminal after it, in milliseconds. */
-const [suspendByte, suspendLooks] = [0x1a, [100, 250, 600]] as const;
+/** Ctrl-Z, and the delays for polling the terminal after it. */
+const [suspendByte, suspendPollDelaysMs] = [0x1a, [100, 250, 600]] as const;
 
 /** `isStopped` returns true if the foreground of the job's terminal is stopped. */
 export function jobPipes(streams: JobStreams, isStopped: (job: RunningJob) => Promise<boolean>, log: Log) {
@@ -30,12 +30,12 @@ export function jobPipes(streams: JobStreams, isStopped: (job: RunningJob) => Pr
   for (const event of ['error', 'close']) input.on(event, () => endpoint.discard('input'));
   if (streams.inputEnded) input.end();
 
-  /** The pipes of a frozen job may close with it, but its output goes on at the next node. */
+  /** A frozen job's pipes may close, but its output continues on the next node. */
   function end(channel: Channel): void {
     if (streams.isIn('running')) endpoint.end(channel);
   }
 
-  /** Reads as much of the job's output as there is room for. */
+  /** Reads the job's output until the window is full. */
   function pull(): void {
     if (!streams.isIn('running')) return;
     for (const [channel, stream] of sources) {
@@ -44,37 +44,34 @@ export function jobPipes(streams: JobStreams, isStopped: (job: RunningJob) => Pr
     }
   }
 
-  /**
-   * Tells the home if Ctrl-Z has stopped the job. Nothing reports this, so the terminal is looked at several times. Two looks in a row must agree, because a
-   * shell in the job takes its terminal back when its program stops.
-   */
+  /** Reports a stop by Ctrl-Z, which can only be detected by polling. Requires two hits in a row, because a shell in the job reclaims the terminal when its child stops. */
   async function watchForStop(): Promise<void> {
     let before = false;
-    for (const pause of suspendLooks) {
+    for (const pause of suspendPollDelaysMs) {
       await new Promise((resolve) => setTimeout(resolve, pause));
       if (!streams.isIn('running') || endpoint.sending('events').ended) return;
       const now = await isStopped(job).catch(() => false);
-      if (now && before) return endpoint.give('events', encodeLine({ stopped: true }));
+      if (now && before) return endpoint.write('events', encodeLine({ stopped: true }));
       before = now;
     }
   }
 
   return {
     pull,
-    /** Reads the rest of the output of a job that stands still, even if there is no room for it. */
+    /** Drains a frozen job's output, ignoring the window. */
     pullAll(): void {
-      for (const [channel, stream] of sources) endpoint.give(channel, readAll(stream));
+      for (const [channel, stream] of sources) endpoint.write(channel, readAll(stream));
     },
     /** Closes a pipe whose reader at home is gone, so that the job's next write raises SIGPIPE. */
     close: (channel: Channel): void => void sources.get(channel)?.destroy(),
-    /** Reads and drops the output from now on: the end of an unread pipe would never be seen. */
+    /** Reads and drops further output, so that EOF is still seen. */
     discard(): void {
       for (const stream of sources.values()) stream.off('readable', pull).resume();
     },
-    /** Writes bytes to the job's standard input, and settles when they are in the pipe or nobody reads it any more. */
+    /** Writes to the job's stdin. Resolves once the bytes are in the pipe or it is closed. */
     async write(bytes: Buffer): Promise<void> {
       if (!input.writableEnded) await writeAndWait(input, bytes);
-      streams.note();
+      streams.savePositions();
       if (spec.streams === 'terminal' && bytes.includes(suspendByte)) void watchForStop();
     },
     endInput(): void {
@@ -82,9 +79,9 @@ export function jobPipes(streams: JobStreams, isStopped: (job: RunningJob) => Pr
       input.end();
     },
     /** Sends a signal to the job, or sets the size of its window. */
-    async obey(order: Control): Promise<void> {
-      const done = 'signal' in order ? job.signal(order.signal) : job.resize(order.window);
-      await done.catch((error: unknown) => log('warn', 'job.control', { job: spec.id, reason: sentence(error) }));
+    async obey(message: Control): Promise<void> {
+      const done = 'signal' in message ? job.signal(message.signal) : job.resize(message.window);
+      await done.catch((error: unknown) => log('warn', 'job.control', { job: spec.id, reason: errorMessage(error) }));
     },
   };
 }

@@ -1,41 +1,35 @@
-// Holds the state that the parts of a job's streams share at the node where the job runs.
+// The shared state of a job's streams on the node where it runs.
 
 import { FarmError } from '../../../base/errors.ts';
-import type { StreamPositions } from '../../../cluster/messages/luggage.ts';
+import type { StreamPositions } from '../../../cluster/messages/job-metadata.ts';
 import type { Channel } from '../../../cluster/messages/stream-frames.ts';
 import type { Attach, RunningJob } from '../job/types.ts';
 import type { EndpointOptions } from './endpoint.ts';
 import { Endpoint } from './endpoint.ts';
 
-/**
- * `running`: bytes flow. `detached`: the job is frozen for a move, and its streams go on at the next node. `over`: this node has nothing more to send or to
- * receive.
- */
+/** `running`: data flows. `detached`: frozen for migration. `over`: nothing more to send or receive here. */
 type Stage = 'running' | 'detached' | 'over';
 
-const nowhere: StreamPositions = { input: 0, inputEnded: false, output: 0, errors: 0 };
+const initialPositions: StreamPositions = { input: 0, inputEnded: false, output: 0, errors: 0 };
 
 export class JobStreams {
   readonly job: RunningJob;
   readonly endpoint: Endpoint;
   stage: Stage = 'running';
-  /** True once the home has said that the job's input ends. */
+  /** True once the home node has sent EOF on stdin. */
   inputEnded: boolean;
   /** True once all processes of the job are gone. */
   jobEnded = false;
-  /** False while only the home knows how far the streams are, because the previous agent of this node was killed. */
+  /** False after an agent crash, until the offsets are fetched from the home node. */
   isSure: boolean;
   /** Called when the home has acknowledged something. */
   progress = (): void => {};
 
-  /**
-   * Begins the streams at zero, where a move left them, or where the previous agent did. An agent that ended in order has kept their whole state. An agent
-   * that was killed has left only a note, and the job's home has newer numbers.
-   */
+  /** Starts at zero, at a migration's offsets, or from the previous agent's state. That is complete after a clean shutdown; after a crash the home node has newer offsets. */
   constructor(job: RunningJob, from: Parameters<Attach>[1], optionsAt: (at: StreamPositions) => EndpointOptions) {
-    const left = from === 'found' ? job.notes.left() : undefined;
-    const before = left?.kind === 'whole' ? left.state : undefined;
-    const at = (from === 'found' ? left?.kind === 'noted' && left.at : from) || nowhere;
+    const saved = from === 'found' ? job.notes.left() : undefined;
+    const before = saved?.kind === 'whole' ? saved.state : undefined;
+    const at = (from === 'found' ? saved?.kind === 'noted' && saved.at : from) || initialPositions;
     this.job = job;
     this.inputEnded = before?.receives.input?.isEnded ?? at.inputEnded;
     this.isSure = before?.isSure ?? from !== 'found';
@@ -47,34 +41,34 @@ export class JobStreams {
     return this.stage === stage;
   }
 
-  /** Returns how far each stream is, without bytes that are still on their way to the job or to its home. */
+  /** Returns the offsets excluding bytes in flight. */
   confirmed(): Readonly<Record<Channel, number>> {
     const sent = (channel: Channel) => this.endpoint.sending(channel).base;
     const used = (channel: Channel) => this.endpoint.receiving(channel).used;
     return { input: used('input'), control: used('control'), output: sent('output'), errors: sent('errors'), events: sent('events') };
   }
 
-  /** Returns how far each stream is for the job, which is where the next node or the next agent goes on. Output counts as soon as it was read from the job. */
+  /** Returns the offsets as the job sees them, where the next node or agent resumes. Output counts once read from the job. */
   positions(): StreamPositions {
     const read = (channel: Channel) => this.endpoint.sending(channel).position;
     const { input, control } = this.confirmed();
     return { input, inputEnded: this.inputEnded, output: read('output'), errors: read('errors'), control, events: read('events') };
   }
 
-  /** Writes the positions down for the next agent, in case this agent is killed. */
-  note(): void {
+  /** For recovery after an agent crash. */
+  savePositions(): void {
     this.job.notes.note(() => this.positions());
   }
 
-  /** Settles when the home has made `isThere` true. Throws `FarmError` `job.streams` after `patience` milliseconds. Only one call may wait at a time. */
-  async until(isThere: () => boolean, patience: number): Promise<void> {
-    if (isThere()) return;
+  /** Waits for `condition`, rechecking on each acknowledgement. Throws `FarmError` `job.streams` on timeout. Supports one waiter at a time. */
+  async until(condition: () => boolean, timeoutMs: number): Promise<void> {
+    if (condition()) return;
     const { id, home } = this.job.spec;
-    let late: NodeJS.Timeout | undefined;
+    let timer: NodeJS.Timeout | undefined;
     await new Promise<void>((resolve, reject) => {
-      const why = `the job ${id} cannot move now: its home, node ${home}, does not take what it has written`;
-      late = setTimeout(() => reject(new FarmError('job.streams', why, 'is its home reachable? mosctl status')), patience);
-      this.progress = () => isThere() && resolve();
-    }).finally(() => clearTimeout(late));
+      const why = `the job ${id} cannot move now: its home, node ${home}, is not accepting its output`;
+      timer = setTimeout(() => reject(new FarmError('job.streams', why, 'is its home reachable? mosctl status')), timeoutMs);
+      this.progress = () => condition() && resolve();
+    }).finally(() => clearTimeout(timer));
   }
 }

@@ -5,19 +5,19 @@ import { Readable, Writable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { systemCode } from '../../../base/errors.ts';
 
-/** Opens the file behind descriptor `fd` of a process once more; the new descriptor does not block. */
+/** Reopens a process's descriptor in non-blocking mode. */
 export function reopen(pid: number | 'self', fd: number, side: 'read' | 'write'): number {
   return openSync(`/proc/${pid}/fd/${fd}`, (side === 'read' ? constants.O_RDONLY : constants.O_WRONLY) | constants.O_NONBLOCK);
 }
 
-/** Bytes that are read at once: as many as a pipe holds, unless its size was changed (pipe(7)). */
+/** The default pipe capacity (pipe(7)). */
 const readLength = 64 * 1024;
-const nothing = Buffer.alloc(0);
+const emptyBuffer = Buffer.alloc(0);
 
-/** Reads all bytes that lie in a pipe, from a descriptor that does not block; stops when `most` bytes or more have been read. */
-export function drainPipe(fd: number, most = Number.POSITIVE_INFINITY): Buffer {
+/** Reads a non-blocking pipe until it is empty or `maxBytes` is reached. */
+export function drainPipe(fd: number, maxBytes = Number.POSITIVE_INFINITY): Buffer {
   const parts: Buffer[] = [];
-  for (let size = 0; size < most; size += parts.at(-1)?.length ?? 0) {
+  for (let size = 0; size < maxBytes; size += parts.at(-1)?.length ?? 0) {
     const buffer = Buffer.allocUnsafe(readLength);
     try {
       const length = readSync(fd, buffer, 0, readLength, null);
@@ -31,11 +31,8 @@ export function drainPipe(fd: number, most = Number.POSITIVE_INFINITY): Buffer {
   return Buffer.concat(parts);
 }
 
-/**
- * Returns the bytes that lie in a pipe to which nobody writes any more, and leaves them there. The pipe is reached by the descriptor `fd` of process `pid`,
- * which reads it: there is no other descriptor. The bytes are read and written back, so nobody else may read meanwhile.
- */
-export function lyingIn(pid: number, fd: number): Buffer {
+/** Returns the contents of a writerless pipe, through its reader's descriptor. The bytes are read and written back, so there must be no concurrent reader. */
+export function peekPipe(pid: number, fd: number): Buffer {
   const reader = reopen(pid, fd, 'read');
   try {
     const writer = reopen(pid, fd, 'write');
@@ -51,38 +48,32 @@ export function lyingIn(pid: number, fd: number): Buffer {
   }
 }
 
-/** Takes all bytes that a stream has read so far. */
+/** Returns all of a stream's buffered bytes. */
 export function readAll(stream: Readable): Buffer {
   const taken: Buffer[] = [];
   for (let chunk: Buffer | null = stream.read(); chunk !== null; chunk = stream.read()) taken.push(chunk);
   return Buffer.concat(taken);
 }
 
-/** Largest write that a pipe takes whole or not at all (pipe(7), PIPE_BUF). In such pieces it is never in doubt how much a pipe has got. */
-export const atomicBytes = 4096;
+/** PIPE_BUF (pipe(7)). Atomic writes keep the delivered byte count exact. */
+export const atomicWriteBytes = 4096;
 
-/** The writing side of a job's input. Bytes that the job does not read any more are dropped, as a terminal drops them when its program has closed it. */
+/** The write end of a job's stdin. Like a terminal, it drops input once the job has closed its end. */
 export class InputPipe extends Writable {
   private readonly socket: Socket | undefined;
   private readonly onEnd: () => void;
   private readonly fd: number | undefined;
-  /**
-   * Writes in their order; only the first one is under way, so it is known which bytes the pipe has. `done` tells the writer that its bytes are in the pipe.
-   * Bytes without `done` are those that a move had taken back, and that `release` writes again.
-   */
+  /** Pending writes, issued one at a time so that the pipe's contents are known. Entries without `done` were reclaimed for a migration and requeued by `release`. */
   private readonly queue: { readonly chunk: Buffer; readonly done?: () => void }[] = [];
   private isWriting = false;
-  /** Bytes that are written while `take` empties the pipe; `take` returns them, too. */
-  private kept: Buffer[] | undefined;
+  /** Writes made during `reclaim`, which includes them in its result. */
+  private captured: Buffer[] | undefined;
   private isTaken = false;
-  /** A write that came after `take`. It is not delivered, so its writer still has the bytes. */
+  /** A write made after `reclaim`. It stays unacknowledged, so the writer still owns the bytes. */
   private waiting: { readonly chunk: Buffer; readonly done: () => void } | undefined;
   private closing: (() => void) | undefined;
 
-  /**
-   * `fd`: a descriptor that does not block, and that this stream closes; undefined if the input has ended. `onEnd`: called at the end of the input, to close
-   * the last other descriptor that keeps the pipe open.
-   */
+  /** Takes ownership of the non-blocking `fd`, which is undefined after EOF. `onEnd` must close the last other write descriptor. */
   constructor(fd: number | undefined, onEnd: () => void) {
     super();
     this.fd = fd;
@@ -92,20 +83,20 @@ export class InputPipe extends Writable {
     this.socket.on('error', () => this.socket?.destroy()); // EPIPE: nobody reads the pipe any more
   }
 
-  /** The pipe; undefined if the input has ended or nobody reads it any more. */
+  /** Undefined once either end is closed. */
   private get open(): Socket | undefined {
     return this.socket?.destroyed === false ? this.socket : undefined;
   }
 
-  /** True if nothing can be written or taken back any more: only the job can reach the bytes that it has not read yet. */
-  get isOver(): boolean {
+  /** If true, unread bytes are reachable only through the job's own descriptor. */
+  get isClosed(): boolean {
     return this.open === undefined;
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: () => void): void {
     if (this.isTaken) this.waiting = { chunk, done };
-    else if (this.kept !== undefined) {
-      this.kept.push(chunk);
+    else if (this.captured !== undefined) {
+      this.captured.push(chunk);
       done();
     } else this.deliver(chunk, done);
   }
@@ -131,10 +122,10 @@ export class InputPipe extends Writable {
   }
 
   override _final(done: () => void): void {
-    // The pipe is closed after everything that was written, and not while a move takes bytes back.
+    // Close only after pending writes, and not while input is reclaimed.
     const finish = (): void => {
-      if (this.kept !== undefined) this.closing = finish;
-      else if (this.queue.length > 0) this.deliver(nothing, finish);
+      if (this.captured !== undefined) this.closing = finish;
+      else if (this.queue.length > 0) this.deliver(emptyBuffer, finish);
       else {
         this.onEnd();
         this.socket?.destroy();
@@ -149,29 +140,29 @@ export class InputPipe extends Writable {
     done(error);
   }
 
-  /** Takes back all bytes that were written and that the job, which stands still, has not read. Later bytes are not written before `release`. */
-  async take(): Promise<Buffer> {
-    const kept: Buffer[] = [];
-    this.kept = kept;
+  /** Takes back the input that the frozen job has not read. Later writes wait for `release`. */
+  async reclaim(): Promise<Buffer> {
+    const captured: Buffer[] = [];
+    this.captured = captured;
     const parts: Buffer[] = [];
     if (this.open !== undefined && this.fd !== undefined) {
       const fd = reopen('self', this.fd, 'read');
       try {
-        // Writes for which the pipe had no room go on as it empties.
+        // Blocked writes proceed as the pipe drains.
         for (parts.push(drainPipe(fd)); this.queue.length > 0 || this.writableLength > 0; parts.push(drainPipe(fd))) await setImmediate();
       } finally {
         closeSync(fd);
       }
     }
     this.isTaken = true;
-    return Buffer.concat([...parts, ...kept]);
+    return Buffer.concat([...parts, ...captured]);
   }
 
-  /** Goes on when the job runs again: writes first the bytes that the job had not read, then those that came since. */
+  /** Resumes input: first `unread`, then later writes. */
   release(unread: Buffer): void {
     this.isTaken = false;
-    this.kept = undefined;
-    for (let at = 0; at < unread.length; at += atomicBytes) this.deliver(unread.subarray(at, at + atomicBytes));
+    this.captured = undefined;
+    for (let at = 0; at < unread.length; at += atomicWriteBytes) this.deliver(unread.subarray(at, at + atomicWriteBytes));
     const { closing, waiting } = this;
     this.closing = undefined;
     this.waiting = undefined;
@@ -179,10 +170,7 @@ export class InputPipe extends Writable {
     closing?.();
   }
 
-  /**
-   * Closes this stream for an agent that ends while the job runs on. Returns the bytes that a move had taken back and that are not in the pipe again; the
-   * writer still has all others.
-   */
+  /** Closes the stream at agent shutdown. Returns reclaimed bytes not yet rewritten; the writer still has all others. */
   letBe(): Buffer {
     const left = this.queue.filter(({ done }) => done === undefined).map(({ chunk }) => chunk);
     this.queue.length = 0;
@@ -197,10 +185,7 @@ export class OutputPipe extends Readable {
   private readonly fd: number | undefined;
   private readonly onGone: () => void;
 
-  /**
-   * `fd`: a descriptor that does not block, and that this stream closes; undefined if nobody reads the output any more. `onGone`: called when this stream is
-   * destroyed, to close the last other descriptor that keeps the pipe open: then the job's next write raises SIGPIPE.
-   */
+  /** Takes ownership of the non-blocking `fd`, which is undefined if already closed. On destroy, `onGone` must close the last other read descriptor, so that the job gets SIGPIPE. */
   constructor(fd: number | undefined, onGone: () => void) {
     super();
     this.fd = fd;
@@ -216,7 +201,7 @@ export class OutputPipe extends Readable {
     });
     socket.once('end', () => {
       this.push(null);
-      if (this.readableLength === 0) this.read(0); // emits `end` even if nobody listens for data: there is none
+      if (this.readableLength === 0) this.read(0); // emits `end` even without a reader
     });
     socket.once('error', (error) => this.destroy(error));
   }
@@ -231,7 +216,7 @@ export class OutputPipe extends Readable {
     done(error);
   }
 
-  /** Reads everything that the job, which stands still, has written, even if nobody takes it from this stream yet. */
+  /** Buffers all of a frozen job's output, ignoring backpressure. */
   drain(): void {
     if (this.socket === undefined || this.fd === undefined || this.socket.destroyed || this.socket.readableEnded) return;
     while (this.socket.read() !== null); // each read() also emits `data`, whose listener takes the bytes
@@ -239,18 +224,15 @@ export class OutputPipe extends Readable {
     if (rest.length > 0) this.push(rest);
   }
 
-  /**
-   * Closes this stream for an agent that ends while the job runs on. Returns the bytes that were read and that nobody has taken; the rest stays in the pipe for
-   * the next agent.
-   */
+  /** Closes the stream at agent shutdown and returns its buffered bytes. The rest stays in the pipe for the next agent. */
   letBe(): Buffer {
     const taken = readAll(this);
-    const more = this.socket === undefined ? nothing : readAll(this.socket.removeAllListeners('data'));
+    const more = this.socket === undefined ? emptyBuffer : readAll(this.socket.removeAllListeners('data'));
     this.leave();
     return Buffer.concat([taken, more]);
   }
 
-  /** Closes the pipe without emitting `end`: the job and its output go on without this stream. */
+  /** Closes the pipe without emitting `end`, since the job's output continues elsewhere. */
   leave(): void {
     this.socket?.removeAllListeners();
     this.socket?.on('error', () => {}).destroy();

@@ -1,22 +1,20 @@
-// Carries the streams of a job between its pipes and its home, at the node where the job runs.
-// The streams are handed over on a move, to a checkpoint, and to the next agent.
-// A byte of output is read from the pipe (job-pipes.ts), waits in a numbered channel (channel.ts) until the home has used it, and goes over a connection that
-// may break (endpoint.ts, home-connection.ts). At the home, home-streams.ts writes it into the FIFO of the deputy, the mosrun process that prints it.
+// The job's end of its streams, including handover for migrations, checkpoints and agent restarts.
+// Output is read from the pipe (job-pipes.ts), buffered until consumed (channel.ts), sent over a reconnecting link (endpoint.ts, home-connection.ts) and written to the deputy's FIFO (home-streams.ts).
 
 import { FarmError } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Link } from '../../../cluster/link/link.ts';
-import type { StreamPositions } from '../../../cluster/messages/luggage.ts';
+import type { StreamPositions } from '../../../cluster/messages/job-metadata.ts';
 import { readControl } from '../../../cluster/messages/streams.ts';
-import type { Attach, Attached, RunningJob } from '../job/types.ts';
+import type { Attach, AttachedStreams, RunningJob } from '../job/types.ts';
 import { homeConnection } from './home-connection.ts';
 import { jobPipes } from './job-pipes.ts';
 import { JobStreams } from './job-streams.ts';
-import { atomicBytes } from './pipes.ts';
+import { atomicWriteBytes } from './pipes.ts';
 import { encodeLine, lineReader } from './text-lines.ts';
 
-/** Time for which a move waits until the home has all output of the frozen job, and an ending agent for that of an ended job, in milliseconds. */
-const [drainPatience, endPatience] = [15_000, 5000];
+/** How long to wait for the home node to receive the output of a frozen job, and of an exited job at agent shutdown. */
+const [drainTimeoutMs, exitFlushTimeoutMs] = [15_000, 5000];
 
 export interface AttachOptions {
   readonly link: Pick<Link, 'open' | 'call'>;
@@ -26,25 +24,25 @@ export interface AttachOptions {
 }
 
 /** Returns the function that connects a job of this node with its home. */
-export function attacher(options: AttachOptions): Attach {
+export function createStreamAttacher(options: AttachOptions): Attach {
   return (job, from) => attach(job, from, options);
 }
 
-function attach(job: RunningJob, from: Parameters<Attach>[1], { link, log, isStopped }: AttachOptions): Attached {
+function attach(job: RunningJob, from: Parameters<Attach>[1], { link, log, isStopped }: AttachOptions): AttachedStreams {
   const { spec } = job;
-  let isFinished = (): void => {};
+  let markFinished = (): void => {};
   const over = new Promise<void>((resolve) => {
-    isFinished = resolve;
+    markFinished = resolve;
   });
   const streams: JobStreams = new JobStreams(job, from, (at) => ({
     sends: { output: at.output, errors: at.errors, events: at.events ?? 0 },
     again: (spec.life ?? 0) > 0 ? { output: 'repeats', errors: 'repeats', events: 'follows' } : {},
     receives: {
-      // A pipe takes such pieces whole or not at all.
-      input: { from: at.input, sink: (bytes) => pipes.write(bytes), onEnd: () => pipes.endInput(), piece: atomicBytes },
-      control: { from: at.control ?? 0, sink: lineReader(readControl, (order) => pipes.obey(order)) },
+      // Pipe writes of this size are atomic.
+      input: { from: at.input, sink: (bytes) => pipes.write(bytes), onEnd: () => pipes.endInput(), chunkBytes: atomicWriteBytes },
+      control: { from: at.control ?? 0, sink: lineReader(readControl, (message) => pipes.obey(message)) },
     },
-    onRoom: () => pipes.pull(),
+    onWritable: () => pipes.pull(),
     onGone: (channel) => pipes.close(channel),
     onUnknown() {
       release();
@@ -54,7 +52,7 @@ function attach(job: RunningJob, from: Parameters<Attach>[1], { link, log, isSto
     },
     onProgress() {
       streams.progress();
-      streams.note();
+      streams.savePositions();
       const events = endpoint.sending('events');
       if (events.ended && events.base === events.end) finish();
     },
@@ -71,19 +69,19 @@ function attach(job: RunningJob, from: Parameters<Attach>[1], { link, log, isSto
   void job.ended.then((ended) => {
     streams.jobEnded = true;
     if (streams.isIn('over')) return;
-    endpoint.give('events', encodeLine({ ended }));
+    endpoint.write('events', encodeLine({ ended }));
     endpoint.end('events');
   });
   void connection.open();
 
   function finish(): void {
     streams.stage = 'over';
-    isFinished();
+    markFinished();
     connection.stop();
     endpoint.drop();
   }
 
-  /** Lets go of a copy of the job that nobody wants any more. */
+  /** Disconnects an obsolete copy of the job. */
   function release(): void {
     finish();
     pipes.discard();
@@ -94,9 +92,9 @@ function attach(job: RunningJob, from: Parameters<Attach>[1], { link, log, isSto
     pipes.pull();
   }
 
-  function standing(): StreamPositions {
+  function pausedPositions(): StreamPositions {
     if (!streams.isSure)
-      throw new FarmError('job.streams', `its home, node ${spec.home}, has not said yet how far its streams are`, 'is its home reachable? mosctl status');
+      throw new FarmError('job.streams', `its home, node ${spec.home}, has not reported its stream offsets yet`, 'is its home reachable? mosctl status');
     pipes.pullAll();
     return streams.positions();
   }
@@ -106,23 +104,22 @@ function attach(job: RunningJob, from: Parameters<Attach>[1], { link, log, isSto
     return channels.reduce((sum, channel) => sum + Math.max(0, (to[channel] ?? 0) - endpoint.sending(channel).received), 0);
   }
 
-  function delivered(to: StreamPositions, patience = drainPatience): Promise<void> {
-    return streams.until(() => streams.isSure && missing(to, ['output', 'errors', 'events']) === 0, patience);
+  function delivered(to: StreamPositions, timeoutMs = drainTimeoutMs): Promise<void> {
+    return streams.until(() => streams.isSure && missing(to, ['output', 'errors', 'events']) === 0, timeoutMs);
   }
 
   async function detach(): Promise<StreamPositions> {
     endpoint.pause();
     try {
-      // The home sends input and orders that have not reached the job again, to the node where the job goes on. A home whose agent has just been killed has
-      // lost them, and gets them back when this node connects.
-      await streams.until(() => endpoint.isConnected || endpoint.unused('input').length + endpoint.unused('control').length === 0, drainPatience);
-      await delivered(standing());
+      // The home node resends undelivered input and control messages to the next node. If its agent crashed, it must first get them back through a reconnect.
+      await streams.until(() => endpoint.isConnected || endpoint.unused('input').length + endpoint.unused('control').length === 0, drainTimeoutMs);
+      await delivered(pausedPositions());
     } catch (error) {
       endpoint.unpause();
       throw error;
     }
     streams.stage = 'detached';
-    const at = standing();
+    const at = pausedPositions();
     endpoint.drop();
     return at;
   }
@@ -135,19 +132,19 @@ function attach(job: RunningJob, from: Parameters<Attach>[1], { link, log, isSto
   }
 
   async function leave(): Promise<void> {
-    // Nothing of a job that has ended is kept for the next agent, so its home has to get all of it now.
+    // An exited job is not handed to the next agent, so flush it now.
     const to = streams.positions();
     if (streams.jobEnded)
-      await delivered(to, endPatience).catch(() => log('warn', 'job.unheard', { job: spec.id, home: spec.home, lost: missing(to, ['output', 'errors']) }));
-    await endpoint.quiet();
+      await delivered(to, exitFlushTimeoutMs).catch(() => log('warn', 'job.unheard', { job: spec.id, home: spec.home, lost: missing(to, ['output', 'errors']) }));
+    await endpoint.quiesce();
     if (streams.isIn('over')) return;
     const { output, errors } = job.letBe();
-    endpoint.give('output', output);
-    endpoint.give('errors', errors);
+    endpoint.write('output', output);
+    endpoint.write('errors', errors);
     const left = endpoint.state();
     finish();
     if (!streams.jobEnded) job.notes.keep({ ...left, isSure: streams.isSure });
   }
 
-  return { over, pause: () => endpoint.pause(), unpause, standing, delivered, detach, resume, release, leave };
+  return { over, pause: () => endpoint.pause(), unpause, pausedPositions, delivered, detach, resume, release, leave };
 }

@@ -1,21 +1,18 @@
-// Writes and reads lines of JSON, on the channels that carry orders and events instead of the job's own bytes.
+// JSON lines for the `control` and `events` channels.
 import { WireError } from '../../../base/errors.ts';
 import { readJson } from '../../../base/fields.ts';
 
-/** Most characters in a line. The name of a signal, or the two numbers of a job's end, take less. */
-const lineMax = 512;
+/** Ample for a signal name or an exit event. */
+const maxLineLength = 512;
 
 export function encodeLine(value: unknown): Buffer {
   return Buffer.from(`${JSON.stringify(value)}\n`);
 }
 
-/**
- * Returns a function that cuts bytes into lines and gives the value of each line to `take`, one after the other. Lines that are too long, or that `read`
- * refuses, are skipped.
- */
-export function lineReader<Value>(read: (value: unknown) => Value, take: (value: Value) => Promise<void>): (bytes: Buffer) => Promise<void> {
+/** Returns a sink that parses lines and awaits `onValue` for each. Skips overlong or invalid lines. */
+export function lineReader<Value>(read: (value: unknown) => Value, onValue: (value: Value) => Promise<void>): (bytes: Buffer) => Promise<void> {
   const parse = (line: string): Value | undefined => {
-    if (line.length > lineMax) return undefined;
+    if (line.length > maxLineLength) return undefined;
     try {
       return readJson(line, read);
     } catch (error) {
@@ -26,10 +23,10 @@ export function lineReader<Value>(read: (value: unknown) => Value, take: (value:
   let rest = '';
   return async (bytes) => {
     const lines = `${rest}${bytes.toString('utf8')}`.split('\n');
-    rest = (lines.pop() ?? '').slice(0, lineMax);
+    rest = (lines.pop() ?? '').slice(0, maxLineLength);
     for (const line of lines) {
       const value = parse(line);
-      if (value !== undefined) await take(value);
+      if (value !== undefined) await onValue(value);
     }
   };
 }

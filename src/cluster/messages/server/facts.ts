@@ -1,20 +1,20 @@
-// Reads from JSON the facts that a node tells about itself: its flags, its processors and what it has measured.
-import { amount, fields, list, perhaps, whole, word } from '../../../base/fields.ts';
-import { type Facts, flagsWhere, type Measures } from '../../entry.ts';
+// Validates the JSON form of a node's flags, CPUs and measurements.
+import { nonNegative, fields, list, optionalField, integer, matchingText } from '../../../base/fields.ts';
+import { type NodeFacts, flagsWhere, type Measures } from '../../entry.ts';
 
-export const cpusMax = 65_535;
-export const versionForm: RegExp = /^[\w.+-]{1,32}$/;
+export const maxCpus = 65_535;
+export const versionPattern: RegExp = /^[\w.+-]{1,32}$/;
 
-export function readFacts(value: unknown): Facts {
+export function readFacts(value: unknown): NodeFacts {
   const from = fields(value, 'facts');
   const flags = fields(from.get('flags'), 'flags');
   return {
     flags: flagsWhere((name) => flags.get(name) === true),
-    guests: whole(from, 'guests', 0, 0xffff),
-    version: word(from, 'version', versionForm),
-    speed: whole(from, 'speed', 1, 2 ** 32),
-    cpus: whole(from, 'cpus', 1, cpusMax),
-    measures: perhaps(from, 'measures', (all, name) => readMeasures(all.get(name))),
+    guests: integer(from, 'guests', 0, 0xffff),
+    version: matchingText(from, 'version', versionPattern),
+    speed: integer(from, 'speed', 1, 2 ** 32),
+    cpus: integer(from, 'cpus', 1, maxCpus),
+    measures: optionalField(from, 'measures', (all, name) => readMeasures(all.get(name))),
   };
 }
 
@@ -22,26 +22,26 @@ export function readMeasures(value: unknown): Measures {
   const from = fields(value, 'measures');
   const [memory, rates, pressure] = [fields(from.get('memory'), 'memory'), fields(from.get('rates'), 'rates'), fields(from.get('pressure'), 'pressure')];
   return {
-    load: amount(from, 'load'),
-    utilization: amount(from, 'utilization', 1),
+    load: nonNegative(from, 'load'),
+    utilization: nonNegative(from, 'utilization', 1),
     memory: {
-      total: amount(memory, 'total'),
-      free: amount(memory, 'free'),
-      usable: amount(memory, 'usable'),
-      swapTotal: amount(memory, 'swapTotal'),
-      swapFree: amount(memory, 'swapFree'),
+      total: nonNegative(memory, 'total'),
+      free: nonNegative(memory, 'free'),
+      usable: nonNegative(memory, 'usable'),
+      swapTotal: nonNegative(memory, 'swapTotal'),
+      swapFree: nonNegative(memory, 'swapFree'),
     },
     rates: {
-      networkIn: amount(rates, 'networkIn'),
-      networkOut: amount(rates, 'networkOut'),
-      diskRead: amount(rates, 'diskRead'),
-      diskWrite: amount(rates, 'diskWrite'),
+      networkIn: nonNegative(rates, 'networkIn'),
+      networkOut: nonNegative(rates, 'networkOut'),
+      diskRead: nonNegative(rates, 'diskRead'),
+      diskWrite: nonNegative(rates, 'diskWrite'),
     },
-    pressure: { cpu: amount(pressure, 'cpu'), memory: amount(pressure, 'memory'), io: amount(pressure, 'io') },
+    pressure: { cpu: nonNegative(pressure, 'cpu'), memory: nonNegative(pressure, 'memory'), io: nonNegative(pressure, 'io') },
   };
 }
 
-/** The processors and the memory of a node, as its agent reports them for the batch queue. */
+/** A node's CPUs and memory, as reported for the batch queue. */
 export interface Hardware {
   readonly sockets: number;
   /** Cores in each socket. */
@@ -49,16 +49,16 @@ export interface Hardware {
   /** Threads in each core. */
   readonly threads: number;
   readonly memoryMiB: number;
-  /** Words by which a job can ask for this kind of processor: `amd`, `avx2`. */
+  /** CPU features that a job can request: `amd`, `avx2`. */
   readonly features: readonly string[];
 }
 
-const featuresMax = 32;
+const maxFeatures = 32;
 
 /** Throws `WireError` `shape`. */
 export function readHardware(value: unknown): Hardware {
   const from = fields(value, 'hardware');
-  const count = (name: string): number => whole(from, name, 1, cpusMax);
-  const features = list(from, 'features', featuresMax, (feature) => word(new Map([['features', feature]]), 'features', /^[a-z][a-z0-9_]{0,31}$/));
-  return { sockets: count('sockets'), cores: count('cores'), threads: count('threads'), memoryMiB: whole(from, 'memoryMiB', 1, 2 ** 32), features };
+  const count = (name: string): number => integer(from, name, 1, maxCpus);
+  const features = list(from, 'features', maxFeatures, (feature) => matchingText(new Map([['features', feature]]), 'features', /^[a-z][a-z0-9_]{0,31}$/));
+  return { sockets: count('sockets'), cores: count('cores'), threads: count('threads'), memoryMiB: integer(from, 'memoryMiB', 1, 2 ** 32), features };
 }

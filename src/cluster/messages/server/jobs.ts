@@ -1,37 +1,36 @@
-// Messages of `farm job` between the server and the agent of a job's home: questions, and a job as its home lists it.
+// `farm job` requests and replies between the server and a job's home node.
 import { FarmError } from '../../../base/errors.ts';
-import { amount, type Fields, fields, flag, list, oneOf, perhaps, present, text, texts, whole } from '../../../base/fields.ts';
+import { nonNegative, type Fields, fields, flag, list, oneOf, optionalField, omitUndefined, text, texts, integer } from '../../../base/fields.ts';
 import { type JobId, readJobId } from '../../job-id.ts';
-import { nodeIdMax } from '../../map/map.ts';
+import { maxNodeId } from '../../map/map.ts';
 
-/** Path under which agents keep checkpoints: every node of a farm may mount it from the server, without being told to. */
+/** Where agents store checkpoints. Exported to every node without configuration. */
 export const checkpointsPath = '/var/lib/farm/checkpoints';
 
-/** Purpose of the stream on an agent's link that brings one question. */
+/** Link stream type that carries one request. */
 export const jobPurpose = 'farm.job';
 
-export type JobQuestion =
-  /** The jobs of this home, from the `from`th on. */
+export type JobRequest =
+  /** Lists this home node's jobs, starting at index `from`. */
   | { readonly ask: 'list'; readonly from: number }
-  /** Makes a checkpoint of the job now. */
   | { readonly ask: 'checkpoint'; readonly job: JobId }
-  /** Takes a job back to its last checkpoint, on `node` or where it does best. */
+  /** Rolls a job back to its last checkpoint, on `node` or the best available. */
   | { readonly ask: 'restart'; readonly job: JobId; readonly node?: number | undefined }
-  /** Restores a job whose home is lost; the node that is asked becomes its home. */
+  /** Restores a job whose home node is lost; the recipient becomes its home. */
   | { readonly ask: 'restore'; readonly job: JobId }
-  /** Moves a job to a node; the answer comes when it is there. */
+  /** Migrates a job; replies on completion. */
   | { readonly ask: 'move'; readonly job: JobId; readonly node: number }
-  /** Asks what keeps a job where it is. */
+  /** Lists a job's migration blockers. */
   | { readonly ask: 'why'; readonly job: JobId }
   | { readonly ask: 'kill'; readonly job: JobId; readonly signal: string };
 
-/** Throws `WireError` `shape`, and `FarmError` `link.refused` for a question of another version. */
-export function readJobQuestion(value: unknown): JobQuestion {
-  const from = fields(value, 'a question');
+/** Throws `WireError` `shape`, or `FarmError` `link.refused` for an unknown request type. */
+export function readJobRequest(value: unknown): JobRequest {
+  const from = fields(value, 'a request');
   const ask = text(from, 'ask', 20);
   switch (ask) {
     case 'list':
-      return { ask, from: whole(from, 'from') };
+      return { ask, from: integer(from, 'from') };
     case 'checkpoint':
     case 'restore':
     case 'why':
@@ -39,7 +38,7 @@ export function readJobQuestion(value: unknown): JobQuestion {
     case 'move':
       return { ask, job: readJobId(from), node: readNodeId(from, 'node') };
     case 'restart':
-      return { ask, job: readJobId(from), node: perhaps(from, 'node', readNodeId) };
+      return { ask, job: readJobId(from), node: optionalField(from, 'node', readNodeId) };
     case 'kill':
       return { ask, job: readJobId(from), signal: text(from, 'signal', 12) };
     default:
@@ -48,32 +47,32 @@ export function readJobQuestion(value: unknown): JobQuestion {
 }
 
 function readNodeId(from: Fields, name: string): number {
-  return whole(from, name, 1, nodeIdMax);
+  return integer(from, name, 1, maxNodeId);
 }
 
-/** A whole checkpoint, and the node that made it. */
-export interface Made {
+/** A completed checkpoint and the node that wrote it. */
+export interface CheckpointSummary {
   readonly number: number;
-  /** Time at which the checkpoint was made, in milliseconds since the epoch. */
+  /** In milliseconds since the epoch. */
   readonly at: number;
   readonly bytes: number;
   readonly node: number;
 }
 
-/** Reads the answer to `checkpoint`. */
-export function readMade(value: unknown): Made {
+/** Reads the reply to `checkpoint`. */
+export function readCheckpointSummary(value: unknown): CheckpointSummary {
   const from = fields(value, 'a checkpoint');
-  return { number: whole(from, 'number', 1), at: whole(from, 'at'), bytes: whole(from, 'bytes'), node: readNodeId(from, 'node') };
+  return { number: integer(from, 'number', 1), at: integer(from, 'at'), bytes: integer(from, 'bytes'), node: readNodeId(from, 'node') };
 }
 
-/** Reads the answer to `restart` and `move`: the node on which the job runs now. */
-export function readWhere(value: unknown): number {
-  return readNodeId(fields(value, 'an answer'), 'node');
+/** Reads the reply to `restart` and `move`: the job's new node. */
+export function readNodeReply(value: unknown): number {
+  return readNodeId(fields(value, 'a reply'), 'node');
 }
 
-/** Reads the answer to `why`: the lines that why(1) prints. */
-export function readWhy(value: unknown): readonly string[] {
-  return texts(fields(value, 'an answer'), 'lines', 3 * reasonsMax);
+/** Returns the lines that why(1) prints. */
+export function readWhyReply(value: unknown): readonly string[] {
+  return texts(fields(value, 'a reply'), 'lines', 3 * maxReasons);
 }
 
 const states = ['starting', 'running', 'stopped'] as const;
@@ -86,7 +85,7 @@ export function readJobState(from: Fields, name: string): JobState {
 
 export interface JobListed {
   readonly id: JobId;
-  /** The job's first id, if it was restored for another home; the program still finds this one in FARM_JOB. */
+  /** The original id, if the job was restored on another home node. FARM_JOB still holds it. */
   readonly origin?: JobId | undefined;
   /** The ids of the job's home and of the node where it runs. */
   readonly home: number;
@@ -99,35 +98,35 @@ export interface JobListed {
   readonly args: readonly string[];
   readonly directory: string;
   readonly state: JobState;
-  /** Processors that the job wants. */
+  /** CPU demand. */
   readonly cpu: number;
   /** Memory of the job, in bytes. */
   readonly memory: number;
-  /** Processor time that the job has used, in milliseconds. */
+  /** CPU time in milliseconds. */
   readonly used: number;
   readonly moves: number;
   readonly goingTo?: number | undefined;
   readonly locked: boolean;
-  /** Times at which the job began and came to its node, in milliseconds since the epoch. */
+  /** When the job started and arrived on its node, in epoch milliseconds. */
   readonly began: number;
   readonly since: number;
   /** Minutes between two checkpoints (mosrun -A). */
   readonly every?: number | undefined;
   /** The last checkpoint that the home knows of. */
-  readonly checkpoint?: Made;
-  /** Reason why the last attempt at a checkpoint failed. */
+  readonly checkpoint?: CheckpointSummary;
+  /** Why the last checkpoint failed. */
   readonly unsaved?: string | undefined;
   readonly cannotMove: readonly string[];
 }
 
-/** Number of words that are told of a long command line. `argTold`: number of characters of each. */
-export const argsTold = 20;
-export const argTold = 60;
+/** Limits for truncating long command lines. */
+export const maxListedArgs = 20;
+export const maxListedArgLength = 60;
 
-/** Most jobs in one answer: 1 MiB divided by what one takes. */
-export const listedMax = 500;
+/** Keeps a reply within 1 MiB. */
+export const maxListedJobs = 500;
 
-/** The answer to `list`. `more`: there are jobs after these. */
+/** One page of the reply to `list`. */
 export interface JobList {
   readonly jobs: readonly JobListed[];
   readonly more: boolean;
@@ -135,57 +134,57 @@ export interface JobList {
 
 export function readJobList(value: unknown): JobList {
   const from = fields(value, 'a list of jobs');
-  return { jobs: list(from, 'jobs', listedMax, readListed), more: flag(from, 'more') };
+  return { jobs: list(from, 'jobs', maxListedJobs, readListedJob), more: flag(from, 'more') };
 }
 
-const reasonsMax = 100;
+const maxReasons = 100;
 
-export function readListed(value: unknown): JobListed {
+export function readListedJob(value: unknown): JobListed {
   const from = fields(value, 'a job');
   const optional = {
-    origin: perhaps(from, 'origin', readJobId),
-    goingTo: perhaps(from, 'goingTo', readNodeId),
-    every: perhaps(from, 'every', whole),
-    checkpoint: perhaps(from, 'checkpoint', (all, name) => readMade(all.get(name))),
-    unsaved: perhaps(from, 'unsaved', text),
+    origin: optionalField(from, 'origin', readJobId),
+    goingTo: optionalField(from, 'goingTo', readNodeId),
+    every: optionalField(from, 'every', integer),
+    checkpoint: optionalField(from, 'checkpoint', (all, name) => readCheckpointSummary(all.get(name))),
+    unsaved: optionalField(from, 'unsaved', text),
   };
   return {
     id: readJobId(from, 'id'),
     home: readNodeId(from, 'home'),
     node: readNodeId(from, 'node'),
-    pid: whole(from, 'pid'),
-    uid: whole(from, 'uid'),
+    pid: integer(from, 'pid'),
+    uid: integer(from, 'uid'),
     command: text(from, 'command'),
-    args: texts(from, 'args', argsTold, argTold),
+    args: texts(from, 'args', maxListedArgs, maxListedArgLength),
     directory: text(from, 'directory'),
     state: readJobState(from, 'state'),
-    cpu: amount(from, 'cpu'),
-    memory: amount(from, 'memory'),
-    used: amount(from, 'used'),
-    moves: whole(from, 'moves'),
+    cpu: nonNegative(from, 'cpu'),
+    memory: nonNegative(from, 'memory'),
+    used: nonNegative(from, 'used'),
+    moves: integer(from, 'moves'),
     locked: flag(from, 'locked'),
-    began: whole(from, 'began'),
-    since: whole(from, 'since'),
-    cannotMove: texts(from, 'cannotMove', reasonsMax),
-    ...present(optional),
+    began: integer(from, 'began'),
+    since: integer(from, 'since'),
+    cannotMove: texts(from, 'cannotMove', maxReasons),
+    ...omitUndefined(optional),
   };
 }
 
-/** The part of a job that its home tells in every report. */
+/** Job fields included in every report. */
 export type JobReported = Pick<JobListed, 'id' | 'node' | 'uid' | 'command' | 'state' | 'cpu' | 'memory' | 'used' | 'moves' | 'goingTo'>;
 
-export function readReported(value: unknown): JobReported {
+export function readReportedJob(value: unknown): JobReported {
   const from = fields(value, 'a job');
   return {
     id: readJobId(from, 'id'),
     node: readNodeId(from, 'node'),
-    uid: whole(from, 'uid'),
+    uid: integer(from, 'uid'),
     command: text(from, 'command', 64),
     state: readJobState(from, 'state'),
-    cpu: amount(from, 'cpu'),
-    memory: amount(from, 'memory'),
-    used: amount(from, 'used'),
-    moves: whole(from, 'moves'),
-    ...present({ goingTo: perhaps(from, 'goingTo', readNodeId) }),
+    cpu: nonNegative(from, 'cpu'),
+    memory: nonNegative(from, 'memory'),
+    used: nonNegative(from, 'used'),
+    moves: integer(from, 'moves'),
+    ...omitUndefined({ goingTo: optionalField(from, 'goingTo', readNodeId) }),
   };
 }

@@ -1,18 +1,18 @@
-// The order of `farm power` to an agent: shut this machine down, or restart it.
+// `farm power` request that makes an agent shut down or reboot its machine.
 import { fields, oneOf } from '../../../base/fields.ts';
 
-/** Purpose of the stream on an agent's link that brings the order. */
+/** Link stream type that carries the request. */
 export const powerPurpose = 'farm.power';
 
 const programs = ['poweroff', 'reboot'] as const;
 
-export interface PowerQuestion {
+export interface AgentPowerRequest {
   readonly ask: 'power';
   /** The program that the agent runs; systemd and OpenRC have both. */
   readonly program: (typeof programs)[number];
 }
 
 /** Throws `WireError` `shape`. */
-export function readPowerQuestion(value: unknown): PowerQuestion {
-  return { ask: 'power', program: oneOf(fields(value, 'an order'), 'program', programs) };
+export function readAgentPowerRequest(value: unknown): AgentPowerRequest {
+  return { ask: 'power', program: oneOf(fields(value, 'a request'), 'program', programs) };
 }

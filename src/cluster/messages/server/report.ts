@@ -1,41 +1,37 @@
 // The report of a node's agent to the server: JSON in the body of POST /agent/report.
-import { amount, type Fields, fields, flag, list, oneOf, perhaps, present, texts, whole, wholes, word } from '../../../base/fields.ts';
-import type { Facts } from '../../entry.ts';
-import { choicesIn } from '../../instructions.ts';
-import { nodeIdMax } from '../../map/map.ts';
+import { nonNegative, type Fields, fields, flag, list, oneOf, optionalField, omitUndefined, texts, integer, integers, matchingText } from '../../../base/fields.ts';
+import type { NodeFacts } from '../../entry.ts';
+import { dispatchFeaturesIn } from '../../cpu-features.ts';
+import { maxNodeId } from '../../map/map.ts';
 import { type MemberState, memberStates } from '../../members.ts';
-import { cpusMax, type Hardware, readFacts, readHardware, versionForm } from './facts.ts';
-import { type JobReported, readReported } from './jobs.ts';
+import { maxCpus, type Hardware, readFacts, readHardware, versionPattern } from './facts.ts';
+import { type JobReported, readReportedJob } from './jobs.ts';
 
-/** The resource on the farm's HTTP server that takes reports. */
 export const reportPath = '/agent/report';
 
-/** Milliseconds between two reports of an agent that has nothing new to say. */
-export const reportInterval = 5000;
+/** Applies when nothing has changed. */
+export const reportIntervalMs = 5000;
 
-/** Largest report that is read, in bytes. The speaker's is the largest: 200 members with all that is known of them, some 100 KB. */
-export const reportBytesMax = 160 * 1024;
+/** The speaker's report is the largest: about 100 KB for 200 members. */
+export const maxReportBytes = 160 * 1024;
 
-/** Most members that a report names: what N nodes send must not grow with N squared. The totals are in `counts`. */
-export const reportedMembersMax = 64;
+/** Keeps total traffic from growing quadratically. `counts` has the totals. */
+export const maxReportedMembers = 64;
 
-/** Most members of which one report has all that is known. One node, the speaker, tells of all, so many at a time: of 1,000 in 25 s. */
-export const seenMax = 200;
+/** Members with full facts per report. The speaker rotates through them, covering 1,000 in 25 s. */
+export const maxSeenMembers = 200;
 
-/** Most failed units that a report names. */
-export const failedUnitsMax = 16;
+export const maxFailedUnits = 16;
 
-/** Most people, and most jobs, that a report names. */
-export const peopleMax = 32;
-export const reportedJobsMax = 200;
+export const maxReportedUsers = 32;
+export const maxReportedJobs = 200;
 
-/** Most instructions that a report names. */
-const instructionsMax = 200;
+const maxCpuFeatures = 200;
 
-/** The name of a unit, as systemd.unit(5) has it: nothing that a terminal would take for more than text. */
-export const unitForm: RegExp = /^[\w:.@\\-]{1,255}$/;
+/** Per systemd.unit(5); safe to print on a terminal. */
+export const unitNamePattern: RegExp = /^[\w:.@\\-]{1,255}$/;
 
-/** `agent`: the agent runs; `up`: systemd says that the boot is complete; `leaving`: the agent was asked to end. */
+/** `agent`: the agent is running; `up`: systemd has finished booting; `leaving`: the agent is stopping. */
 export type Stage = 'agent' | 'up' | 'leaving';
 
 export const stages: readonly Stage[] = ['agent', 'up', 'leaving'];
@@ -43,19 +39,19 @@ export const stages: readonly Stage[] = ['agent', 'up', 'leaving'];
 export interface ReportedMember {
   readonly id: number;
   readonly state: MemberState;
-  /** Seconds since the member was last heard of; absent if it never was. */
+  /** Seconds since the member was last seen, if ever. */
   readonly age?: number;
 }
 
 type MemberCounts = Readonly<Record<MemberState, number>>;
 
-/** A member as the reporting node sees it: these make up what the server knows of the cluster. */
+/** A member as the reporting node sees it. The server builds its cluster view from these. */
 export interface SeenMember {
   readonly id: number;
   readonly state: MemberState;
-  /** Seconds since the member said this. */
+  /** Age of the facts in seconds. */
   readonly age: number;
-  readonly facts: Facts;
+  readonly facts: NodeFacts;
 }
 
 export interface AgentReport {
@@ -68,84 +64,84 @@ export interface AgentReport {
   readonly name: string;
   /** Number of the node in openmosix.map. */
   readonly id: number;
-  /** Number of the agent's start, as in its announcements: larger after each. */
+  /** Increases with each agent start; the same value as in gossip. */
   readonly incarnation: number;
   readonly stage: Stage;
-  /** The word of `systemctl is-system-running`, e.g. `starting`, `running`, `degraded`. */
+  /** Output of `systemctl is-system-running`, e.g. `starting`, `running`, `degraded`. */
   readonly system: string;
-  /** Names of failed units, at most 16. Agents of older images do not tell them. */
+  /** At most 16. Omitted by older agents. */
   readonly failedUnits?: readonly string[];
-  /** Speed of the node's network card in Mbit/s, if card and agent tell it. */
+  /** In Mbit/s, if known. */
   readonly linkSpeed?: number | undefined;
-  /** True once the agent has started all that jobs need. Older agents do not tell it. */
+  /** True once the agent can run jobs. Omitted by older agents. */
   readonly takesJobs?: boolean;
-  /** User ids of the people who are logged in. Older agents tell neither these nor their jobs. */
+  /** UIDs of logged-in users. Older agents omit this and `jobs`. */
   readonly people?: readonly number[];
-  /** The first jobs whose home this node is. */
+  /** Jobs with this home node, up to `maxReportedJobs`. */
   readonly jobs?: readonly JobReported[];
-  /** Processors and memory, for the batch queue. Older agents do not tell them. */
+  /** For the batch queue. Omitted by older agents. */
   readonly hardware?: Hardware;
-  /** The processor's instructions among which the C library chooses. Older agents, and those of other machines than x86-64, do not tell them. */
+  /** CPU features that glibc dispatches on. x86-64 only; omitted by older agents. */
   readonly instructions?: readonly string[];
   /** Seconds since the kernel started. */
   readonly uptime: number;
-  /** The other nodes of the map: how many are in each state. */
+  /** Number of other nodes in each state. */
   readonly counts: MemberCounts;
-  /** Other nodes of the map, at most 64: first those in trouble, then the alive, then the unknown. */
+  /** Up to 64 other nodes: failing ones first, then alive, then unknown. */
   readonly members: readonly ReportedMember[];
-  /** The reporting node itself, and from the speaker the next up to 200 of the others of whom anything is known. */
+  /** The reporting node and, from the speaker, the next batch of other members. */
   readonly seen: readonly SeenMember[];
   /** The agent's version. */
   readonly version: string;
 }
 
-/** Returns the words for a card that runs below a gigabit, as it does on a cable with a broken wire; undefined for any other. */
-export function slowLink({ linkSpeed }: Pick<AgentReport, 'linkSpeed'>): string | undefined {
+/** Returns a warning if the link is below 1 Gbit/s, as with a damaged cable. */
+export function slowLinkWarning({ linkSpeed }: Pick<AgentReport, 'linkSpeed'>): string | undefined {
   return linkSpeed !== undefined && linkSpeed < 1000 ? `network at only ${linkSpeed} Mbit/s` : undefined;
 }
 
-/** Copies the fields of a report. Throws `WireError` `shape`; fields that no report has are left out. */
+/** Validates a report and drops unknown fields. Throws `WireError` `shape`. */
 export function readReport(value: unknown): AgentReport {
   const from = fields(value, 'the report');
   const memory = fields(from.get('memory'), 'memory');
-  const total = whole(memory, 'total');
+  const total = integer(memory, 'total');
   const counts = fields(from.get('counts'), 'counts');
-  const count = (state: MemberState) => whole(counts, state, 0, nodeIdMax);
+  const count = (state: MemberState) => integer(counts, state, 0, maxNodeId);
   return {
-    name: word(from, 'name', /^[a-zA-Z0-9][\w.-]{0,252}$/),
-    id: whole(from, 'id', 1, nodeIdMax),
-    incarnation: whole(from, 'incarnation'),
+    name: matchingText(from, 'name', /^[a-zA-Z0-9][\w.-]{0,252}$/),
+    id: integer(from, 'id', 1, maxNodeId),
+    incarnation: integer(from, 'incarnation'),
     stage: oneOf(from, 'stage', stages),
-    system: word(from, 'system', /^[a-z-]{1,32}$/),
-    uptime: amount(from, 'uptime'),
-    load: amount(from, 'load', 2 ** 32),
-    cpus: whole(from, 'cpus', 1, cpusMax),
-    memory: { total, available: whole(memory, 'available', 0, total) },
+    system: matchingText(from, 'system', /^[a-z-]{1,32}$/),
+    uptime: nonNegative(from, 'uptime'),
+    load: nonNegative(from, 'load', 2 ** 32),
+    cpus: integer(from, 'cpus', 1, maxCpus),
+    memory: { total, available: integer(memory, 'available', 0, total) },
     counts: { unknown: count('unknown'), alive: count('alive'), suspect: count('suspect'), dead: count('dead'), left: count('left') },
-    members: list(from, 'members', reportedMembersMax, readMember),
-    seen: list(from, 'seen', seenMax, readSeen),
-    version: word(from, 'version', versionForm),
-    ...present({ failedUnits: perhaps(from, 'failedUnits', readUnits), takesJobs: perhaps(from, 'takesJobs', flag) }),
-    ...present({ linkSpeed: perhaps(from, 'linkSpeed', whole) }),
-    ...present({ people: perhaps(from, 'people', (all, name) => wholes(all, name, peopleMax, 0, 2 ** 32)) }),
-    ...present({ hardware: perhaps(from, 'hardware', (all, name) => readHardware(all.get(name))) }),
-    ...present({ instructions: perhaps(from, 'instructions', (all, name) => choicesIn(texts(all, name, instructionsMax))) }),
-    ...present({ jobs: perhaps(from, 'jobs', (all, name) => list(all, name, reportedJobsMax, readReported)) }),
+    members: list(from, 'members', maxReportedMembers, readMember),
+    seen: list(from, 'seen', maxSeenMembers, readSeen),
+    version: matchingText(from, 'version', versionPattern),
+    ...omitUndefined({ failedUnits: optionalField(from, 'failedUnits', readUnits), takesJobs: optionalField(from, 'takesJobs', flag) }),
+    ...omitUndefined({ linkSpeed: optionalField(from, 'linkSpeed', integer) }),
+    ...omitUndefined({ people: optionalField(from, 'people', (all, name) => integers(all, name, maxReportedUsers, 0, 2 ** 32)) }),
+    ...omitUndefined({ hardware: optionalField(from, 'hardware', (all, name) => readHardware(all.get(name))) }),
+    ...omitUndefined({ instructions: optionalField(from, 'instructions', (all, name) => dispatchFeaturesIn(texts(all, name, maxCpuFeatures))) }),
+    ...omitUndefined({ jobs: optionalField(from, 'jobs', (all, name) => list(all, name, maxReportedJobs, readReportedJob)) }),
   };
 }
 
 function readUnits(from: Fields, name: string): readonly string[] {
-  return list(from, name, failedUnitsMax, (unit) => word(new Map([[name, unit]]), name, unitForm));
+  return list(from, name, maxFailedUnits, (unit) => matchingText(new Map([[name, unit]]), name, unitNamePattern));
 }
 
 function readMember(value: unknown): ReportedMember {
   const from = fields(value, 'a member');
-  const age = perhaps(from, 'age', amount);
-  const member = { id: whole(from, 'id', 1, nodeIdMax), state: oneOf(from, 'state', memberStates) };
+  const age = optionalField(from, 'age', nonNegative);
+  const member = { id: integer(from, 'id', 1, maxNodeId), state: oneOf(from, 'state', memberStates) };
   return age === undefined ? member : { ...member, age };
 }
 
 function readSeen(value: unknown): SeenMember {
   const from = fields(value, 'a member');
-  return { id: whole(from, 'id', 1, nodeIdMax), state: oneOf(from, 'state', memberStates), age: amount(from, 'age'), facts: readFacts(from.get('facts')) };
+  return { id: integer(from, 'id', 1, maxNodeId), state: oneOf(from, 'state', memberStates), age: nonNegative(from, 'age'), facts: readFacts(from.get('facts')) };
 }

@@ -1,4 +1,4 @@
-// Tests the rules of adoption that need no kernel: whose a process is, whether it computes, and which descriptors stay with its deputy.
+// Tests the adoption rules that need no kernel: process origin, CPU use, and which descriptors stay with the deputy.
 import { describe, expect, test } from 'vitest';
 import { channelsOf, channelWord, type Surveyed } from '../../../../src/agent/jobs/adoption/channels.ts';
 import { type Counters, computed } from '../../../../src/agent/jobs/adoption/computing.ts';

@@ -1,9 +1,9 @@
-// Tests how a guest's waits for files of its home are measured, and how they draw the job home.
+// Tests how a guest's NFS wait time is measured, and how it biases the job towards its home node.
 import { describe, expect, test } from 'vitest';
 import { callMeter, parseCallTimes } from '../../../../src/agent/jobs/balancing/nfs-waits.ts';
-import { type Hosted, hostedFrom, luggageOf, ruleJob, sampled } from '../../../../src/agent/jobs/job/hosted.ts';
-import { noWishes, type Wishes } from '../../../../src/cluster/messages/luggage.ts';
-import { FakeEngine, FakeWorld, fakeAttach, jobSpec } from '../../../support/fake-engine.ts';
+import { type HostedJob, createHostedJob, outgoingMetadata, toBalancerJob, recordUsageSample } from '../../../../src/agent/jobs/job/hosted.ts';
+import { defaultJobOptions, type JobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
+import { FakeEngine, FakeJobCluster, fakeAttach, jobSpec } from '../../../support/fake-engine.ts';
 
 /** Two mounts of a node of Debian 13. */
 const mountstats = `device proc mounted on /proc with fstype proc
@@ -23,48 +23,48 @@ device 127.0.0.1:/roots/3 mounted on /run/farm-agent/roots/3 with fstype nfs sta
 `;
 const roots = '/run/farm-agent/roots';
 
-test('the times of all calls to a root are summed up for its home', () => {
+test('RPC times of a root mount are summed per home node', () => {
   expect(parseCallTimes(mountstats, roots)).toEqual(new Map([[3, 391]]));
 });
 
-test('each look tells the part of the time since the last look, and a root that was mounted anew begins at 0', () => {
+test('each poll reports the wait fraction since the last, and a remounted root restarts at 0', () => {
   const looks = [500, 1500, 100, 350].map((time) => new Map([[3, time]]));
   const meter = callMeter(() => looks.shift() ?? new Map());
   expect([meter(2000), meter(1000), meter(500)]).toEqual([new Map([[3, 0.5]]), new Map(), new Map([[3, 0.5]])]);
 });
 
-async function hosted(wishes: Partial<Wishes> = {}): Promise<Hosted> {
-  const job = await new FakeEngine(new FakeWorld(), 2).start(jobSpec(1, 100));
-  const luggage = { moves: 1, used: 0, cpu: 1, dirtyRate: 0, left: [], wishes: { ...noWishes, ...wishes }, recalled: false };
-  return hostedFrom(job, fakeAttach(job, undefined), luggage, 0);
+async function hosted(jobOptions: Partial<JobOptions> = {}): Promise<HostedJob> {
+  const job = await new FakeEngine(new FakeJobCluster(), 2).start(jobSpec(1, 100));
+  const jobMetadata = { moves: 1, used: 0, cpu: 1, dirtyRate: 0, left: [], wishes: { ...defaultJobOptions, ...jobOptions }, recalled: false };
+  return createHostedJob(job, fakeAttach(job, undefined), jobMetadata, 0);
 }
 
 describe('a job that waits for its home’s files half of its time', () => {
   const usage = { cpuTime: 0, waited: 0, memory: 0, processes: 1 };
-  const ratio = (one: Hosted): number => ruleJob(one, 0).traffic.ratio;
-  async function afterMinutes(wishes: Partial<Wishes> = {}): Promise<Hosted> {
-    const one = await hosted(wishes);
-    for (let second = 0; second < 180; second += 1) sampled(one, usage, 1000, 1, 0.5);
+  const ratio = (one: HostedJob): number => toBalancerJob(one, 0).traffic.ratio;
+  async function afterMinutes(jobOptions: Partial<JobOptions> = {}): Promise<HostedJob> {
+    const one = await hosted(jobOptions);
+    for (let second = 0; second < 180; second += 1) recordUsageSample(one, usage, 1000, 1, 0.5);
     return one;
   }
 
-  test('a job is drawn home by the part of its time that it waits for files there', async () => {
+  test('a job is biased towards home by its NFS wait fraction', async () => {
     expect(ratio(await afterMinutes())).toBeCloseTo(0.5, 1);
   });
 
-  test('a job carries this part along when it moves, and forgets it slowly at home, where nobody measures it', async () => {
+  test('the wait fraction migrates with the job and decays at home, where it is not measured', async () => {
     const one = await afterMinutes();
-    expect(luggageOf(one, 2, 0).calls).toBe(one.calls);
+    expect(outgoingMetadata(one, 2, 0).calls).toBe(one.calls);
     const before = one.calls;
-    for (let second = 0; second < 360; second += 1) sampled(one, usage, 1000, 1, undefined);
+    for (let second = 0; second < 360; second += 1) recordUsageSample(one, usage, 1000, 1, undefined);
     expect(one.calls / before).toBeCloseTo(0.5, 1);
   });
 
-  test('a job that its user calls a computing one is not drawn home', async () => {
+  test('a job declared CPU-bound is not biased towards home', async () => {
     expect(ratio(await afterMinutes({ hint: 'cpu' }))).toBe(0);
   });
 });
 
-test('an iojob is drawn home before anything was measured of it', async () => {
-  expect(ruleJob(await hosted({ hint: 'io' }), 0).traffic).toEqual({ node: 1, ratio: 0.5 });
+test('an iojob is biased towards home before any measurement', async () => {
+  expect(toBalancerJob(await hosted({ hint: 'io' }), 0).traffic).toEqual({ node: 1, ratio: 0.5 });
 });

@@ -1,28 +1,28 @@
-// Tests the store of checkpoints on a real file system: whole ones or none, two of each job, one node for each life.
+// Tests the checkpoint store on a real file system: atomic writes, two checkpoints per job, one node per generation.
 
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { cannotRestore } from '../../../../src/agent/jobs/checkpoints/compatibility.ts';
-import { checkpointText, readCheckpoint } from '../../../../src/cluster/formats/checkpoint.ts';
-import { openStore, type Store } from '../../../../src/cluster/formats/checkpoint-store.ts';
-import { noWishes } from '../../../../src/cluster/messages/luggage.ts';
+import { restoreIncompatibility } from '../../../../src/agent/jobs/checkpoints/compatibility.ts';
+import { formatCheckpoint, readCheckpoint } from '../../../../src/cluster/formats/checkpoint.ts';
+import { openCheckpointStore, type CheckpointStore } from '../../../../src/cluster/formats/checkpoint-store.ts';
+import { defaultJobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
 import { jobSpec } from '../../../support/fake-engine.ts';
 import { versions } from '../../../support/fake-node.ts';
 
 const spec = jobSpec(1, 100);
 const key = spec.id;
-const luggage = { moves: 1, used: 5, cpu: 1, dirtyRate: 0, left: [], wishes: { ...noWishes, checkpoint: 5 }, recalled: false, checkpointed: 0 };
+const jobMetadata = { moves: 1, used: 5, cpu: 1, dirtyRate: 0, left: [], wishes: { ...defaultJobOptions, checkpoint: 5 }, recalled: false, checkpointed: 0 };
 const positions = { input: 1, inputEnded: false, output: 20, errors: 0, control: 0, events: 0 };
-const record = { spec, positions, luggage, node: 2, versions, at: 1_700_000_000_000 };
+const record = { spec, positions, luggage: jobMetadata, node: 2, versions, at: 1_700_000_000_000 };
 
 let directory: string;
-let store: Store;
+let store: CheckpointStore;
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'farm-checkpoints-'));
-  store = openStore(() => Promise.resolve(directory));
+  store = openCheckpointStore(() => Promise.resolve(directory));
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
@@ -34,7 +34,7 @@ async function make(images = 'pages'): Promise<number> {
 }
 
 describe('a checkpoint', () => {
-  test('a checkpoint has all that it was made of, and says how much that is', async () => {
+  test('a checkpoint contains all its files and reports their size', async () => {
     await make('12345');
     expect(await store.checkpoints(key)).toEqual([{ ...record, number: 1, bytes: 5, directory: join(directory, key, '1') }]);
     expect(await store.keys()).toEqual([key]);
@@ -46,7 +46,7 @@ describe('a checkpoint', () => {
     expect(readdirSync(join(directory, key)).sort()).toEqual(['3', '4']);
   });
 
-  test('a checkpoint that was left half does not count, and the next one sweeps it', async () => {
+  test('a partial checkpoint is ignored, and the next one removes it', async () => {
     await make();
     const half = await store.begin(key, 1000);
     writeFileSync(join(half.directory, 'checkpoint.json'), '{}');
@@ -57,28 +57,28 @@ describe('a checkpoint', () => {
 
   test.each([
     ['no JSON', '{'],
-    ['of another format', checkpointText({ ...record, number: 2, bytes: 1 }).replace('"format": 1', '"format": 9')],
+    ['of another format', formatCheckpoint({ ...record, number: 2, bytes: 1 }).replace('"format": 1', '"format": 9')],
     ['empty', ''],
-  ])('a checkpoint whose record is %s is passed over', async (_name, text) => {
+  ])('a checkpoint whose record is %s is skipped', async (_name, text) => {
     await make();
     mkdirSync(join(directory, key, '2'));
     writeFileSync(join(directory, key, '2', 'checkpoint.json'), text);
     expect((await store.checkpoints(key)).map(({ number }) => number)).toEqual([1]);
   });
 
-  test('a checkpoint is not begun on a full disk, and older ones stay', async () => {
+  test('no checkpoint starts on a full disk, and older ones remain', async () => {
     await make();
     await expect(store.begin(key, Number.MAX_SAFE_INTEGER)).rejects.toThrow(/MiB free/);
     expect(readdirSync(join(directory, key))).toEqual(['1']);
   });
 
-  test('a checkpoint is refused for a name that is no job’s id', async () => {
+  test('a checkpoint is refused for an invalid job id', async () => {
     await expect(store.begin('../../etc', 1)).rejects.toThrow('is no job');
   });
 });
 
-describe('the next life of a job', () => {
-  test('the next life of a job is claimed by one of many nodes', async () => {
+describe('the next generation of a job', () => {
+  test('is claimed by exactly one of many nodes', async () => {
     await make();
     const claims = await Promise.all([2, 3, 4, 5].map((home) => store.claim(key, { ...spec, id: `${home}-7-8`, home, deputy: 7, life: 1, origin: key })));
     expect(claims.filter(Boolean)).toHaveLength(1);
@@ -89,7 +89,7 @@ describe('the next life of a job', () => {
     expect(await store.isSuperseded({ ...spec, life: 1 })).toBe(false);
   });
 
-  test('the next life of a job is free again when nothing came of it', async () => {
+  test('is released after a failed attempt', async () => {
     await make();
     expect(await store.claim(key, { ...spec, life: 1 })).toBe(true);
     await store.release(key, 1);
@@ -97,7 +97,7 @@ describe('the next life of a job', () => {
     expect(await store.claim(key, { ...spec, life: 1 })).toBe(true);
   });
 
-  test('the next life of a job of which there is nothing cannot be claimed', async () => {
+  test('cannot be claimed for an unknown job', async () => {
     expect(await store.claim(key, { ...spec, life: 1 })).toBe(false);
     expect(await store.current(key)).toBeUndefined();
   });
@@ -110,18 +110,18 @@ describe('a job that has ended', () => {
     expect(existsSync(join(directory, key))).toBe(false);
   });
 
-  test('output that nobody has seen is left of a job that has ended, and its status', async () => {
+  test('leaves its undelivered output and exit status', async () => {
     await make();
     writeFileSync(await store.outputOf(key), 'words');
     expect(await store.endOf(key)).toMatchObject({ status: undefined });
     await store.ended(key, 3);
     expect(await store.endOf(key)).toEqual({ output: join(directory, key, 'output'), spec, status: 3 });
-    await store.ended(key, 3); // told once more
+    await store.ended(key, 3); // duplicate report
     expect(await store.endOf(key)).toMatchObject({ status: 3 });
     expect(await store.checkpoints(key)).toEqual([]);
   });
 
-  test('a reader sees the whole end of a job or nothing of it', async () => {
+  test('has its exit recorded atomically', async () => {
     for (let round = 0; round < 100; round += 1) {
       await make();
       expect(await store.claim(key, { ...spec, life: 1 })).toBe(true);
@@ -155,11 +155,11 @@ describe('a node that is to restore a job', () => {
       'its home had booted no image of the farm, this node /other/1',
     ],
   ] as const)('%s', (_name, here, home, why) => {
-    expect(cannotRestore(here, record, home)).toBe(why);
+    expect(restoreIncompatibility(here, record, home)).toBe(why);
   });
 
-  test('a record is read as it was written', () => {
-    const text = checkpointText({ ...record, number: 3, bytes: 9 });
+  test('a record round-trips', () => {
+    const text = formatCheckpoint({ ...record, number: 3, bytes: 9 });
     expect(readCheckpoint(JSON.parse(text))).toEqual({ ...record, number: 3, bytes: 9 });
   });
 });

@@ -1,14 +1,13 @@
-// Tests the streams of a job that goes back to a checkpoint: each byte is written once and read once.
-// Output that the home has had comes once more and is left out. Input that the job was given since the checkpoint is sent once more.
+// Tests exactly-once streams across a rollback: repeated output is dropped, and input since the checkpoint is replayed.
 
 import { PassThrough, Writable } from 'node:stream';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { Attached, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
-import { backlogMax, Outgoing, replayMax } from '../../../../src/agent/jobs/streams/channel.ts';
+import type { AttachedStreams, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
+import { maxBacklogBytes, Outgoing, maxReplayBytes } from '../../../../src/agent/jobs/streams/channel.ts';
 import { HomeStreams } from '../../../../src/agent/jobs/streams/home-streams.ts';
-import { attacher } from '../../../../src/agent/jobs/streams/streams.ts';
-import type { StreamPositions } from '../../../../src/cluster/messages/luggage.ts';
+import { createStreamAttacher } from '../../../../src/agent/jobs/streams/streams.ts';
+import type { StreamPositions } from '../../../../src/cluster/messages/job-metadata.ts';
 import { type Ended, type StreamsHeader, streamsPurpose } from '../../../../src/cluster/messages/streams.ts';
 import { jobSpec } from '../../../support/fake-engine.ts';
 import { fakeNetwork } from '../../../support/fake-link.ts';
@@ -55,16 +54,16 @@ const turns = async (count: number) => {
   for (let turn = 0; turn < count; turn += 1) await new Promise((resolve) => setImmediate(resolve));
 };
 
-function world() {
+function environment() {
   const network = fakeNetwork();
   const pipes = { input: new PassThrough(), output: new PassThrough(), errors: undefined };
   const faults: string[] = [];
   const ends: Ended[] = [];
-  const streams = new HomeStreams({ pipes, onStopped: () => {}, onEnded: (ended) => void ends.push(ended), onFault: (why) => void faults.push(why) });
+  const streams = new HomeStreams({ pipes, onStopped: () => {}, onEnded: (ended) => void ends.push(ended), onProtocolError: (why) => void faults.push(why) });
   let refused = 0;
   network.link(home).serve(streamsPurpose, (_from, value, stream) => {
     const header = value as StreamsHeader;
-    if (streams.canFollow(header)) return streams.connect(stream, header);
+    if (streams.canResume(header)) return streams.connect(stream, header);
     refused += 1;
     stream.destroy();
   });
@@ -72,22 +71,22 @@ function world() {
   pipes.output.on('data', (chunk: Buffer) => {
     text += chunk.toString('latin1');
   });
-  const attach = (node: number, job: RunningJob, from?: StreamPositions): Attached =>
-    attacher({ link: network.link(node), log: () => {}, isStopped: async () => false })(job, from);
+  const attach = (node: number, job: RunningJob, from?: StreamPositions): AttachedStreams =>
+    createStreamAttacher({ link: network.link(node), log: () => {}, isStopped: async () => false })(job, from);
   return { network, pipes, faults, ends, streams, attach, text: () => text, refused: () => refused };
 }
 
 const begins: StreamPositions = { input: 0, inputEnded: false, output: 0, errors: 0 };
 
-/** Makes a checkpoint: the home keeps what it sends from before on, the job stands, and the home gets all that was written. */
-async function checkpoint(streams: ReturnType<typeof world>['streams'], attached: Attached): Promise<StreamPositions> {
-  streams.keep(undefined);
+/** Takes a checkpoint: the home starts retaining input, the job freezes, and its output is flushed. */
+async function checkpoint(streams: ReturnType<typeof environment>['streams'], attached: AttachedStreams): Promise<StreamPositions> {
+  streams.retainFrom(undefined);
   attached.pause();
   await turns(6);
-  const at = attached.standing();
+  const at = attached.pausedPositions();
   attached.unpause();
   await attached.delivered(at);
-  streams.keep({ input: at.input, control: at.control ?? 0 });
+  streams.retainFrom({ input: at.input, control: at.control ?? 0 });
   return at;
 }
 
@@ -98,8 +97,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   fc.constantFrom<Step>({ kind: 'checkpoint' }, { kind: 'lost' }, { kind: 'cut' }, { kind: 'wait' }),
 );
 
-/** Lives through `steps`, and returns all that was typed. */
-async function live(place: ReturnType<typeof world>, steps: readonly Step[]): Promise<string> {
+/** Runs `steps` and returns all input typed. */
+async function live(place: ReturnType<typeof environment>, steps: readonly Step[]): Promise<string> {
   const { network, pipes, ends, streams, attach } = place;
   let attached = attach(2, doubler(0));
   await turns(10);
@@ -127,11 +126,11 @@ async function live(place: ReturnType<typeof world>, steps: readonly Step[]): Pr
   return said;
 }
 
-describe('a job that goes back', () => {
-  test('a job that goes back writes each byte once and reads each byte once, wherever it is lost', async () => {
+describe('a job that is rolled back', () => {
+  test('writes and reads each byte once, whenever it is lost', async () => {
     await assertInTime(
       fc.asyncProperty(fc.array(step, { maxLength: 14 }), async (steps) => {
-        const place = world();
+        const place = environment();
         const said = await live(place, steps);
         expect(place.faults).toEqual([]);
         expect(place.ends).toEqual([{ status: 0, cpuTime: 1 }]);
@@ -141,8 +140,8 @@ describe('a job that goes back', () => {
     );
   }, 15_000);
 
-  test('a job that goes back gets the signals once more that came after its checkpoint', async () => {
-    const { streams, attach } = world();
+  test('receives the signals since its checkpoint again', async () => {
+    const { streams, attach } = environment();
     const first = doubler(0);
     const attached = attach(2, first);
     await turns(10);
@@ -156,8 +155,8 @@ describe('a job that goes back', () => {
     expect([first.signals, second.signals]).toEqual([['SIGUSR1'], ['SIGUSR1']]);
   });
 
-  test('a job cannot go back if its home has not kept what it was given since', async () => {
-    const { pipes, attach, refused } = world();
+  test('fails if its home has not retained the input since the checkpoint', async () => {
+    const { pipes, attach, refused } = environment();
     const attached = attach(2, doubler(0));
     pipes.input.write('spent');
     await turns(30);
@@ -170,8 +169,8 @@ describe('a job that goes back', () => {
 
 describe('a job whose agent was started again', () => {
   for (const life of [0, 1]) {
-    test(`a job whose agent was started again goes on where its home is, in life ${life}`, async () => {
-      const { pipes, ends, faults, streams, attach, text } = world();
+    test(`resumes at the stream positions of its home, in generation ${life}`, async () => {
+      const { pipes, ends, faults, streams, attach, text } = environment();
       const job = doubler(life);
       const before = attach(2, job);
       pipes.input.write('abc');
@@ -189,52 +188,52 @@ describe('a job whose agent was started again', () => {
 });
 
 describe('the sending side', () => {
-  test('the sending side lets go of what is kept for a checkpoint when that is more than its share', () => {
+  test('drops data retained for a checkpoint when it exceeds its quota', () => {
     const out = new Outgoing(0);
     out.hold(0);
     const piece = Buffer.alloc(64 * 1024);
-    for (let sent = 0; sent <= replayMax; sent += piece.length) {
-      out.give(piece);
+    for (let sent = 0; sent <= maxReplayBytes; sent += piece.length) {
+      out.append(piece);
       while (out.next(piece.length) !== undefined);
       out.acknowledge(out.end, out.end);
     }
-    expect(out.reaches(out.end - replayMax)).toBe(true);
-    expect(out.reaches(0)).toBe(false);
+    expect(out.canResendFrom(out.end - maxReplayBytes)).toBe(true);
+    expect(out.canResendFrom(0)).toBe(false);
   });
 
-  test('the sending side repeats no more at once than the other side takes', () => {
+  test('replays no more at once than the receiver accepts', () => {
     const out = new Outgoing(0);
     out.hold(0);
     const piece = Buffer.alloc(1024 * 1024);
     for (let count = 0; count < 4; count += 1) {
-      out.give(piece);
+      out.append(piece);
       while (out.next(piece.length) !== undefined);
       out.acknowledge(out.end, out.end);
     }
     out.restart(0, 0);
     while (out.next(16 * 1024) !== undefined);
-    expect(out.sent).toBeLessThan(backlogMax);
+    expect(out.sent).toBeLessThan(maxBacklogBytes);
     out.acknowledge(out.sent, out.sent);
     while (out.next(16 * 1024) !== undefined);
     expect(out.sent).toBe(out.end);
   });
 
-  test('the sending side knows where its job is while it repeats, and goes on behind what is there', () => {
+  test('tracks the job’s position during replay, and resumes after the data already received', () => {
     const out = new Outgoing(100, 'repeats');
     out.restart(110, 110);
     expect(out.position).toBe(100);
-    out.give(Buffer.from('repeated--new'));
+    out.append(Buffer.from('repeated--new'));
     expect([out.position, out.next(50)]).toEqual([113, { offset: 110, bytes: Buffer.from('new') }]);
   });
 
-  test('new events follow those that were sent in the life before', () => {
+  test('appends new events to those of the previous generation', () => {
     const out = new Outgoing(5, 'follows');
-    out.give(Buffer.from('ended'));
+    out.append(Buffer.from('ended'));
     out.restart(25, 25);
     expect(out.next(50)).toEqual({ offset: 25, bytes: Buffer.from('ended') });
   });
 
-  test('the sending side refuses a position behind all that it has sent', () => {
+  test('rejects a position beyond the data sent', () => {
     expect(() => new Outgoing(0).restart(1, 1)).toThrow('not at 0 to 0');
   });
 });

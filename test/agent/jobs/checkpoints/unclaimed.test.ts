@@ -1,32 +1,32 @@
-// Tests checkpoints of jobs without a home: they go after a week, or become jobs again if the home was booted anew.
+// Tests checkpoints of orphaned jobs: they expire after a week, or are restored after the home reboots.
 
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { orphanRestorer } from '../../../../src/agent/jobs/checkpoints/orphans.ts';
-import { sweeper, unclaimedFor } from '../../../../src/agent/jobs/checkpoints/sweeping.ts';
+import { sweeper, unclaimedRetentionMs } from '../../../../src/agent/jobs/checkpoints/sweeper.ts';
 import { jobIdOf } from '../../../../src/agent/jobs/home/specification.ts';
 import type { ThisNode } from '../../../../src/agent/jobs/job/this-node.ts';
 import { FarmError } from '../../../../src/base/errors.ts';
-import { openStore, type Store } from '../../../../src/cluster/formats/checkpoint-store.ts';
+import { openCheckpointStore, type CheckpointStore } from '../../../../src/cluster/formats/checkpoint-store.ts';
 import type { Link } from '../../../../src/cluster/link/link.ts';
-import { noWishes } from '../../../../src/cluster/messages/luggage.ts';
+import { defaultJobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
 import { jobSpec } from '../../../support/fake-engine.ts';
 import { FakeLinks } from '../../../support/fake-links.ts';
 import { fakeNode, versions } from '../../../support/fake-node.ts';
 
-const luggage = { moves: 1, used: 5, cpu: 1, dirtyRate: 0, left: [], wishes: noWishes, recalled: false, checkpointed: 0 };
+const jobMetadata = { moves: 1, used: 5, cpu: 1, dirtyRate: 0, left: [], wishes: defaultJobOptions, recalled: false, checkpointed: 0 };
 const positions = { input: 1, inputEnded: false, output: 20, errors: 0, control: 0, events: 0 };
 let directory: string;
-let store: Store;
+let store: CheckpointStore;
 let events: string[];
 const log = (_level: string, event: string): void => void events.push(event);
 
 beforeEach(() => {
   events = [];
   directory = mkdtempSync(join(tmpdir(), 'farm-unclaimed-'));
-  store = openStore(() => Promise.resolve(directory));
+  store = openCheckpointStore(() => Promise.resolve(directory));
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
@@ -37,7 +37,7 @@ function nodeOf(self: number, others: ThisNode['others'], call: Link['call']): T
 async function checkpointed(home: number, age: number, spec = jobSpec(home, 100)): Promise<string> {
   const draft = await store.begin(spec.id, 1000);
   mkdirSync(join(draft.directory, 'images'));
-  await draft.publish({ spec, positions, luggage, node: 2, versions, at: 1 });
+  await draft.publish({ spec, positions, luggage: jobMetadata, node: 2, versions, at: 1 });
   const then = (Date.now() - age) / 1000;
   for (const name of readdirSync(join(directory, spec.id))) utimesSync(join(directory, spec.id, name), then, then);
   utimesSync(join(directory, spec.id), then, then);
@@ -45,11 +45,11 @@ async function checkpointed(home: number, age: number, spec = jobSpec(home, 100)
 }
 
 describe('checkpoints', () => {
-  const old = unclaimedFor + 60_000;
+  const old = unclaimedRetentionMs + 60_000;
   test.each<[string, { home: number; age: number; own?: boolean; alive?: boolean; says?: unknown }, boolean]>([
     ['checkpoints of this home stay if it knows the job', { home: 1, age: old, own: true }, true],
     ['checkpoints of this home go if it was booted anew', { home: 1, age: old }, false],
-    ['checkpoints of this home stay for a week', { home: 1, age: unclaimedFor - 60_000 }, true],
+    ['checkpoints of this home stay for a week', { home: 1, age: unclaimedRetentionMs - 60_000 }, true],
     ['checkpoints of a dead home go', { home: 3, age: old }, false],
     ['checkpoints of a dead home stay for a week', { home: 3, age: 1000 }, true],
     ['checkpoints of another home stay if it knows the job', { home: 3, age: old, alive: true, says: { known: true, where: 2 } }, true],
@@ -83,7 +83,7 @@ describe('checkpoints', () => {
     expect(existsSync(join(directory, key, '1'))).toBe(true);
   });
 
-  test('the output that a job wrote when nobody had its terminal stays when its checkpoints go', async () => {
+  test('output written while no terminal was attached outlives the checkpoints', async () => {
     const key = await checkpointed(3, old);
     writeFileSync(join(directory, key, 'output'), 'result');
     utimesSync(join(directory, key, 'output'), 1, 1);
@@ -101,8 +101,8 @@ describe('checkpoints', () => {
   });
 });
 
-describe('a home that was booted anew', () => {
-  test('a home that was booted anew makes its former jobs again, once no other node has them, and no jobs of others', async () => {
+describe('a rebooted home', () => {
+  test('restores only its own former jobs, once no other node has them', async () => {
     const mine = await checkpointed(1, 0);
     await checkpointed(3, 0);
     await checkpointed(1, 0, jobSpec(1, 101, { id: jobIdOf(1, { pid: 101, start: 5 }) })); // a job of this boot

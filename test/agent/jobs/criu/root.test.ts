@@ -1,5 +1,4 @@
-// Roots of other homes are mounted once, kept for the next job, and mounted anew after their home was booted again.
-// A table replaces the kernel's mounts.
+// Roots of other homes are mounted once, reused, and remounted after the home reboots. Kernel mounts are mocked.
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +6,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type Roots, startRoots } from '../../../../src/agent/jobs/criu/root.ts';
 import { silentLog } from '../../../../src/base/log.ts';
 
-/** Mounted roots: for each directory, the boot of the home whose root is there. */
+/** Maps each mount point to the boot of the home mounted there. */
 const mounted = new Map<string, number>();
 const used = new Set<number>();
 const done: string[] = [];
@@ -20,7 +19,7 @@ const start = () =>
     ...{ self: 1, inUse: () => used, log: silentLog, directory },
     mounts: {
       has: async (at) => mounted.has(at),
-      async ask(at) {
+      async probe(at) {
         if (mounted.get(at) !== boot) throw new Error('Stale file handle');
       },
       async mount(at, home) {
@@ -61,7 +60,7 @@ test('jobs of one home share its mounted root, even if a previous agent has moun
   expect(done).toEqual(['mount 2']);
 });
 
-test('the root of a home that was booted again is mounted anew, even if older jobs of that home are here', async () => {
+test('the root of a rebooted home is remounted, even if older jobs of that home remain', async () => {
   await roots.rootOf(2);
   used.add(2);
   boot = 2;

@@ -1,11 +1,11 @@
-// Tests that a process which has another file than its images name is noticed.
+// Tests detection of open files that differ from those in the CRIU images.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdtempSync, openSync, readFileSync, readlinkSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { mappedFiles } from '../../../../src/agent/jobs/criu/look.ts';
+import { mappedFiles } from '../../../../src/agent/jobs/criu/inspect.ts';
 import { writeMessage } from '../../../../src/agent/jobs/criu/protobuf.ts';
 import { checkSameFiles } from '../../../../src/agent/jobs/criu/same-files.ts';
 

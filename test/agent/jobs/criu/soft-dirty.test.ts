@@ -1,7 +1,7 @@
 // The memory that a process has written, from texts and bytes of smaps and pagemap.
 // test/machines/nodes/engine.ts checks that the kernel and criu count alike.
 import { describe, expect, test } from 'vitest';
-import { countWritten, parseRegions, writtenSince } from '../../../../src/agent/jobs/criu/soft-dirty.ts';
+import { countDirtyPages, parseRegions, dirtyBytesOf } from '../../../../src/agent/jobs/criu/soft-dirty.ts';
 
 const smaps = `555500000000-555500021000 r--p 00000000 08:01 1234   /usr/bin/perl
 Size:                132 kB
@@ -31,10 +31,10 @@ describe('a page', () => {
     ['of a file does not count', present | shared | written, 0],
     ['that is not present does not count, even if its region is new', written, 0],
   ])('%s', (_what, entry, expected) => {
-    expect(countWritten(new Uint8Array(new BigUint64Array([0n, entry, 0n]).buffer))).toBe(expected);
+    expect(countDirtyPages(new Uint8Array(new BigUint64Array([0n, entry, 0n]).buffer))).toBe(expected);
   });
 });
 
 test('a process that has ended has written nothing', async () => {
-  expect(await writtenSince(2 ** 22 + 1)).toBe(0);
+  expect(await dirtyBytesOf(2 ** 22 + 1)).toBe(0);
 });

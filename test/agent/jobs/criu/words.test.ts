@@ -1,10 +1,10 @@
-// Readers of the texts and bytes around criu: its log, its statistics, its images, cgroup files, /proc/PID/stat.
+// Tests the parsers for CRIU logs, statistics and images, cgroup files and /proc/PID/stat.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseCgroupEvents } from '../../../../src/agent/jobs/criu/cgroup.ts';
-import { criuError, parseDumpStatistics, tellingLine } from '../../../../src/agent/jobs/criu/criu-words.ts';
+import { criuError, parseDumpStatistics, findRootError } from '../../../../src/agent/jobs/criu/criu-log.ts';
 import { packImages, unpackImages } from '../../../../src/agent/jobs/criu/images.ts';
-import { isForegroundStopped, isInFront, parseMemory, parseProcessStat, recipients } from '../../../../src/agent/jobs/criu/processes.ts';
+import { isForegroundStopped, isInForeground, parseMemory, parseProcessStat, signalTargets } from '../../../../src/agent/jobs/criu/processes.ts';
 import { WireError } from '../../../../src/base/errors.ts';
 
 /** A log of criu 4.1.1, unchanged. */
@@ -16,13 +16,13 @@ const logOfSocket = `(00.046966) Error (criu/util.c:1533): rlimit: Can't setup R
 
 describe("criu's report", () => {
   it('has one line that gives the reason', () => {
-    expect(tellingLine(logOfSocket)).toBe('inet: Connected TCP socket, consider using --tcp-established option.');
-    expect(tellingLine('(00.016616) Error (criu/protobuf.c:72): Unexpected EOF on (empty-image)\n')).toBe('Unexpected EOF on (empty-image)');
-    expect(tellingLine('(00.1)      7: Error (criu/files-reg.c:2230): File root/x has bad size 3 (expect 5)\n')).toBe('File root/x has bad size 3 (expect 5)');
-    expect(tellingLine('Warn  (criu/kerndat.c:1): nothing\n')).toBeUndefined();
+    expect(findRootError(logOfSocket)).toBe('inet: Connected TCP socket, consider using --tcp-established option.');
+    expect(findRootError('(00.016616) Error (criu/protobuf.c:72): Unexpected EOF on (empty-image)\n')).toBe('Unexpected EOF on (empty-image)');
+    expect(findRootError('(00.1)      7: Error (criu/files-reg.c:2230): File root/x has bad size 3 (expect 5)\n')).toBe('File root/x has bad size 3 (expect 5)');
+    expect(findRootError('Warn  (criu/kerndat.c:1): nothing\n')).toBeUndefined();
   });
 
-  it('becomes a message with a remedy', () => {
+  it('becomes a message with a hint', () => {
     const error = criuError('job.immovable', 'moved', logOfSocket);
     expect(error).toMatchObject({ code: 'job.immovable', hint: 'close the connection, or start it with mosrun -h' });
     expect(error.message).toMatch(/^the job cannot be moved: it has a TCP connection \(inet: Connected/);
@@ -91,7 +91,7 @@ describe('the processes of a job', () => {
     expect(stat(120, 110, 120, 110)).toMatchObject({ pid: 120, state: 'S', parent: 110, group: 120, session: 110, foreground: -1, start: 120 });
   });
 
-  it('take the memory along that is in no file', () => {
+  it('migrate with the memory that is not file-backed', () => {
     expect(parseMemory('VmRSS:\t 9000 kB\nRssAnon:\t 100 kB\nRssFile:\t 8000 kB\nRssShmem:\t 20 kB\nVmSwap:\t 3 kB\n')).toBe(123 * 1024);
     expect(parseMemory('')).toBe(0); // a zombie has no memory
   });
@@ -112,7 +112,7 @@ describe('the processes of a job', () => {
     ['SIGTERM if they are in the group of the program in a terminal', 'SIGTERM', inTerminal, true, [-120]],
     ['no signal if there is only the first process', 'SIGTERM', [stat(100, 1, 100, 100)], false, []],
   ] as const)('get %s', (_words, signal, processes, terminal, expected) => {
-    expect(recipients(signal, processes, 100, terminal)).toEqual(expected);
+    expect(signalTargets(signal, processes, 100, terminal)).toEqual(expected);
   });
 });
 
@@ -126,7 +126,7 @@ describe('the foreground of a terminal', () => {
   ])('%s', (_name, stats, stopped) => expect(isForegroundStopped(stats)).toBe(stopped));
 
   it('is the process group that has the terminal', () => {
-    expect(isInFront(stat('S', 3, 3))).toBe(true);
-    expect(isInFront(stat('S', 3, 4))).toBe(false);
+    expect(isInForeground(stat('S', 3, 3))).toBe(true);
+    expect(isInForeground(stat('S', 3, 4))).toBe(false);
   });
 });

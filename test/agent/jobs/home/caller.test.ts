@@ -18,7 +18,7 @@ const texts = (more: Partial<ProcessTexts> = {}): ProcessTexts => ({
 const own = { status: status({ CapEff: 'ff' }), namespaces: ['mnt:[1]', 'user:[2]'] };
 
 describe('a caller', () => {
-  test('a caller is who the kernel says', () => {
+  test('a caller is identified by the kernel', () => {
     expect(readCaller(77, texts(), own)).toEqual({
       ...{ pid: 77, start: 4242, name: 'mosrun', args: ['-h', 'prog', '', 'a b'], uid: 1000, gid: 100, groups: [4, 27], umask: 0o27, niceness: 5 },
       ...{ limits: [{ resource: 'nofile', soft: 1024, hard: undefined }], environment: ['A=1', 'B=x=y'], directory: '/home/ann' },
@@ -45,7 +45,7 @@ describe('a caller', () => {
     expect(readCaller(77, texts(more), own).fault).toMatchObject({ code: 'job.caller', message });
   });
 
-  test('words in UTF-8 are read as they are', () => {
+  test('UTF-8 arguments are read unchanged', () => {
     const bytes = Buffer.from('/home/café').toString('latin1');
     const found = readCaller(77, texts({ cwd: bytes, environ: `HOME=${bytes}\0`, cmdline: `/bin/sh\0/usr/bin/mosrun\0${bytes}\0` }), own);
     expect(found).toMatchObject({ args: ['/home/café'], environment: ['HOME=/home/café'], directory: '/home/café', fault: undefined });
@@ -58,7 +58,7 @@ describe('a caller', () => {
   });
 });
 
-test('a job sees the mounts of its home, parents first, but none of the kernel’s and none that are the node’s own', () => {
+test('a job sees its home’s mounts, parents first, except kernel and node-local ones', () => {
   const line = (path: string, kind: string) => `30 1 0:26 / ${path} rw,relatime shared:1 - ${kind} none rw`;
   const all = [
     ...[line('/', 'nfs'), line('/proc', 'proc'), line('/home/a\\040b', 'nfs'), line('/dev/shm', 'tmpfs'), line('/hpc', 'nfs'), line('/home', 'nfs')],

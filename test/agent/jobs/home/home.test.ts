@@ -8,7 +8,7 @@ import type { Deputy } from '../../../../src/agent/jobs/home/deputy.ts';
 import type { Home } from '../../../../src/agent/jobs/home/home.ts';
 import { openHome } from '../../../../src/agent/jobs/home/home.ts';
 import { openHomeTable } from '../../../../src/agent/jobs/home/home-table.ts';
-import { noWishes } from '../../../../src/cluster/messages/luggage.ts';
+import { defaultJobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
 import { jobSpec } from '../../../support/fake-engine.ts';
 import { fakeNode } from '../../../support/fake-node.ts';
 
@@ -19,14 +19,14 @@ let home: Home;
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'farm-home-'));
   home = openHome(fakeNode(1), directory);
-  home.table.enter(spec, noWishes, 2);
+  home.table.enter(spec, defaultJobOptions, 2);
 });
 
 afterEach(() => rmSync(directory, { recursive: true }));
 
 const nextTable = () => openHomeTable(fakeNode(1), directory);
 
-test('a job that is given up while its deputy is not back keeps its end for that deputy', () => {
+test('the exit of an abandoned job is retained until its deputy reconnects', () => {
   home.giveUp(spec.id, 'no node is left');
   expect(nextTable().last(spec.id)).toEqual({ status: 137, why: 'the job is lost: no node is left' });
 });
@@ -37,14 +37,14 @@ test('nothing is kept of a job whose deputy is gone', () => {
   expect(nextTable().known().size).toBe(0);
 });
 
-test('the end of a job is kept for a deputy that the ending agent has let go of', () => {
+test('the exit of a job is retained for a deputy disconnected at agent shutdown', () => {
   home.deputies.set(spec.id, { isGone: true } as Deputy);
   home.stop();
   home.drop(spec.id, { status: 3 });
   expect(nextTable().last(spec.id)).toEqual({ status: 3 });
 });
 
-test('an agent that is ending gives up no job', () => {
+test('an agent abandons no job during shutdown', () => {
   home.stop();
   home.giveUp(spec.id, 'the agent of this node is ending');
   expect([...nextTable().jobs.keys()]).toEqual([spec.id]);

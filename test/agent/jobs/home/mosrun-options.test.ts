@@ -1,11 +1,11 @@
 // Tests how the arguments of mosrun and its wrappers are read.
 import { describe, expect, test } from 'vitest';
-import { type Place, parseMosrun as parse } from '../../../../src/agent/jobs/home/mosrun-options.ts';
-import type { Wishes } from '../../../../src/cluster/messages/luggage.ts';
+import { type Placement, parseMosrun as parse } from '../../../../src/agent/jobs/home/mosrun-options.ts';
+import type { JobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
 
-const nothing: Wishes = { locked: false, allowed: undefined, hint: undefined, decay: undefined, checkpoint: undefined };
-const here: Place = { kind: 'here' };
-const on = (...nodes: number[]): Place => ({ kind: 'one', nodes });
+const nothing: JobOptions = { locked: false, allowed: undefined, hint: undefined, decay: undefined, checkpoint: undefined };
+const here: Placement = { kind: 'here' };
+const on = (...nodes: number[]): Placement => ({ kind: 'one', nodes });
 const named = ['n1.farm.lan', 'pc-2.farm.lan', 'twin.a.lan', 'twin.b.lan', '10.11.0.5', '1'].map((name, index) => ({
   id: index + 1,
   name,
@@ -14,7 +14,7 @@ const named = ['n1.farm.lan', 'pc-2.farm.lan', 'twin.a.lan', 'twin.b.lan', '10.1
 const parseMosrun = (name: string, args: readonly string[]) => parse(name, args, () => named);
 
 describe('mosrun', () => {
-  test.each<[string, string, Place, Partial<Wishes>]>([
+  test.each<[string, string, Placement, Partial<JobOptions>]>([
     ['mosrun', '', here, {}],
     ['mosrun', '-h', here, { locked: true }],
     ['mosrun', '-h -l', here, {}],
@@ -62,18 +62,18 @@ describe('mosrun', () => {
     expect(run.options).toEqual({ ...nothing, ...options });
   });
 
-  test('-R with the id of a job makes that job again', () => {
+  test('-R with a job id restores that job', () => {
     for (const args of [['-R', '1-22-333'], ['-R1-22-333'], ['-eR', '1-22-333']]) {
       expect(parseMosrun('mosrun', args)).toMatchObject({ restore: '1-22-333', args: ['1-22-333'] });
     }
   });
 
-  test('with -F the named place is only the first choice', () => {
+  test('with -F the given node is only a preference', () => {
     expect(parseMosrun('mosrun', ['-5F', 'a'])).toMatchObject({ place: on(5), force: true });
     expect(parseMosrun('mosrun', ['-j1,2', '-F', 'a'])).toMatchObject({ place: on(1, 2), force: true, options: { locked: true, allowed: undefined } });
   });
 
-  test('-z takes the name of the program from the word after it, as inetd gives it', () => {
+  test('-z takes the program name from the next argument, as inetd passes it', () => {
     expect(parseMosrun('mosrun', ['-l', '-z', '/usr/sbin/tcpd', 'in.rshd', '-L'])).toMatchObject({ args: ['/usr/sbin/tcpd', '-L'], name: 'in.rshd' });
   });
 
@@ -99,7 +99,7 @@ describe('mosrun', () => {
     ['mosrun', ['-jn1,n2', 'a'], 'no node of the map is "n2"'],
     ['runon', ['twin', 'a'], 'no node of the map is "twin"'],
     ['runon', [], 'no node'],
-  ])('%s %j is wrong, and the usage is told', (name, args, message) => {
+  ])('%s %j is a usage error', (name, args, message) => {
     const run = () => parseMosrun(name, args);
     expect(run).toThrow(message);
     expect(run).toThrow(expect.objectContaining({ code: 'usage', hint: expect.stringContaining(`usage: ${name}`) }));

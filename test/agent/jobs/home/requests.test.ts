@@ -1,15 +1,15 @@
-// Tests what is said later of a user's request to move a job, and which words name a place.
+// Tests the status of migration requests and the parsing of targets.
 
 import { describe, expect, test } from 'vitest';
-import { outcome, placeOf } from '../../../../src/agent/jobs/home/requests.ts';
+import { requestOutcome, parseMigrationTarget } from '../../../../src/agent/jobs/home/requests.ts';
 import { FarmError } from '../../../../src/base/errors.ts';
-import type { JobNews } from '../../../../src/cluster/messages/jobs.ts';
-import { noWishes } from '../../../../src/cluster/messages/luggage.ts';
+import type { JobStatusReport } from '../../../../src/cluster/messages/jobs.ts';
+import { defaultJobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
 
-describe('a request for a move', () => {
+describe('a migration request', () => {
   const request = { to: 2, at: 0, moves: 1, attempts: 3 };
-  const told: JobNews = {
-    ...{ id: '1-100-77', moves: 1, goingTo: undefined, cpu: 1, memory: 5, used: 7, wishes: noWishes, obstacles: [], holds: [] },
+  const told: JobStatusReport = {
+    ...{ id: '1-100-77', moves: 1, goingTo: undefined, cpu: 1, memory: 5, used: 7, wishes: defaultJobOptions, obstacles: [], holds: [] },
     ...{ attempts: 3, failure: undefined, thinks: 'settled', unsaved: undefined, life: 0 },
   };
   test.each([
@@ -23,7 +23,7 @@ describe('a request for a move', () => {
     ['a request stays done wherever the job goes after', { ...request, isDone: true as const }, 3, { ...told, moves: 3 }, 120_001, 'done'],
     ['a request for the balancer’s choice is done when the job has moved', { ...request, to: 'balance' as const }, 1, { ...told, moves: 2 }, 10, 'done'],
   ])('%s', (_what, asked, at, said, now, expected) => {
-    expect(outcome(asked, at, said, now)).toBe(expected);
+    expect(requestOutcome(asked, at, said, now)).toBe(expected);
   });
 
   test.each([
@@ -32,11 +32,11 @@ describe('a request for a move', () => {
     ['home', 1],
     ['-1', 'balance'],
     ['balance', 'balance'],
-  ])('%s is a place for a job', (word, place) => {
-    expect(placeOf(`${word}\n`, 1)).toBe(place);
+  ])('%s is a valid target', (word, place) => {
+    expect(parseMigrationTarget(`${word}\n`, 1)).toBe(place);
   });
 
-  test.each(['', 'x', '99999999', '1.5', '-2'])('"%s" is no place for a job', (word) => {
-    expect(() => placeOf(word, 1)).toThrow(FarmError);
+  test.each(['', 'x', '99999999', '1.5', '-2'])('"%s" is not a valid target', (word) => {
+    expect(() => parseMigrationTarget(word, 1)).toThrow(FarmError);
   });
 });

@@ -1,7 +1,7 @@
 // Tests on which nodes a job can be thawed that another node has frozen.
 
 import { describe, expect, test } from 'vitest';
-import { mismatch, ownVersions, parseFeatures } from '../../../../src/agent/jobs/job/versions.ts';
+import { versionMismatch, ownVersions, parseFeatures } from '../../../../src/agent/jobs/job/versions.ts';
 import { versions } from '../../../support/fake-node.ts';
 
 describe('a job that another node has frozen', () => {
@@ -15,7 +15,7 @@ describe('a job that another node has frozen', () => {
     ['a job from a node with newer microcode can be thawed', { features: ['sse', 'md_clear', 'flush_l1d', 'hwp', 'ept'] }, undefined],
     ['a job from a node with another job protocol cannot be thawed', { agent: '0.2.0' }, 'job protocol 0.1.0 here, 0.2.0 there'],
   ])('%s', (_what, there, expected) => {
-    expect(mismatch(versions, { ...versions, ...there })).toBe(expected);
+    expect(versionMismatch(versions, { ...versions, ...there })).toBe(expected);
   });
 
   test('jobs and checkpoints pass between this version and 0.1.0 or 0.2.0, in both directions', async () => {
@@ -23,17 +23,17 @@ describe('a job that another node has frozen', () => {
     // Both released agents send and store this text, and refuse any other.
     const released = { ...own, agent: '0.1.0' };
     expect(own).toEqual(released);
-    expect(mismatch(own, released)).toBeUndefined();
+    expect(versionMismatch(own, released)).toBeUndefined();
   });
 
   test('a job comes home from a node with another job protocol', () => {
-    expect(mismatch(versions, { ...versions, agent: '0.2.0' }, true)).toBeUndefined();
+    expect(versionMismatch(versions, { ...versions, agent: '0.2.0' }, true)).toBeUndefined();
   });
 
   test('a job comes home from an agent of the same image that names another kernel, and from no other image', () => {
     const here = { ...versions, image: '/debian-13/1' };
-    expect(mismatch(here, { ...here, kernel: '7.3' }, true)).toBeUndefined();
-    expect(mismatch(here, { ...here, kernel: '7.3', image: '/debian-13/2' }, true)).toMatch(/^kernel .* here, 7.3 there$/);
+    expect(versionMismatch(here, { ...here, kernel: '7.3' }, true)).toBeUndefined();
+    expect(versionMismatch(here, { ...here, kernel: '7.3', image: '/debian-13/2' }, true)).toMatch(/^kernel .* here, 7.3 there$/);
   });
 
   test('the flags of the first processor are read', () => {

@@ -25,7 +25,7 @@ let manager: ReturnType<typeof lockManager>;
 
 function start(): void {
   const call = async (node: number, _name: string, body: unknown) => {
-    heard.push(`${fileLockCall.question(body).act} at ${node}`);
+    heard.push(`${fileLockCall.readRequest(body).act} at ${node}`);
     if (outcome === undefined) throw new Error('the link is down');
     return { outcome: await outcome };
   };
@@ -58,14 +58,14 @@ test.each([
   ['stale', 'STALE_FH'],
   ['failed', 'DENIED_NOLOCKS'],
   [undefined, 'DENIED_GRACE_PERIOD'],
-] as const)('a process that does not wait hears of the answer %s as %s, and nothing is asked again', async (answer, status) => {
+] as const)('a non-blocking request maps the reply %s to %s, without retry', async (answer, status) => {
   outcome = answer;
   expect(await kernel('LOCK', false)).toBe(status);
   await vi.advanceTimersByTimeAsync(5000);
   expect(heard.filter((each) => each === 'lock at 3')).toHaveLength(1);
 });
 
-test('a process that waits is told once when it has the lock, also after the home was silent', async () => {
+test('a blocked process is notified of the grant once, even after the home was unresponsive', async () => {
   outcome = undefined;
   expect([await kernel('LOCK'), await kernel('LOCK')]).toEqual(['BLOCKED', 'BLOCKED']);
   await vi.advanceTimersByTimeAsync(5000);
@@ -86,7 +86,7 @@ test('a wait that is cancelled ends, and the kernel has to unlock only if the ho
   }
 });
 
-test('a cancel that crosses the grant waits for it, and makes the kernel unlock', async () => {
+test('a cancel that races with the grant waits for it, and makes the kernel unlock', async () => {
   outcome = 'denied';
   await kernel('LOCK');
   outcome = new Promise((resolve) => setTimeout(resolve, 1000, 'granted'));
@@ -96,7 +96,7 @@ test('a cancel that crosses the grant waits for it, and makes the kernel unlock'
   expect(await cancelled).toBe('DENIED');
 });
 
-test('an unlock is repeated while the home is silent, and succeeds when the home is given up, so that the process can end', async () => {
+test('an unlock is retried until the home is declared lost, then succeeds so that the process can exit', async () => {
   outcome = undefined;
   expect(await kernel('UNLOCK')).toBe('DENIED_GRACE_PERIOD');
   isLost = true;
@@ -106,7 +106,7 @@ test('an unlock is repeated while the home is silent, and succeeds when the home
 test.each([
   ['by itself', () => vi.advanceTimersByTimeAsync(20_000), ['unlock at 3']],
   ['before any new lock', () => kernel('LOCK'), ['unlock at 3', 'lock at 3']],
-])('a home that comes back hears once of the unlocks that it has missed, %s, also from the next agent', async (_, act, expected) => {
+])('a returning home receives missed unlocks once, %s, even across an agent restart', async (_, act, expected) => {
   isLost = true;
   await kernel('UNLOCK');
   manager.close();

@@ -1,5 +1,4 @@
-// Agents end while a job runs on: after an orderly end, the next agent goes on without losing or repeating a byte.
-// After an agent was killed, the next one asks the other side how far the streams are.
+// Tests streams across agent restarts. A clean shutdown loses and repeats nothing; after a kill, the next agent asks the peer for the offsets.
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,14 +6,14 @@ import { join } from 'node:path';
 import { Readable, Writable } from 'node:stream';
 import fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
-import { keepFor, takeKept } from '../../../../src/agent/jobs/job/kept-file.ts';
-import { readHomeStreams } from '../../../../src/agent/jobs/job/kept-streams.ts';
+import { saveHandoverFile, consumeHandoverFile } from '../../../../src/agent/jobs/job/state-file.ts';
+import { readHomeStreams } from '../../../../src/agent/jobs/job/saved-streams.ts';
 import { jobNotes } from '../../../../src/agent/jobs/job/notes.ts';
-import type { Attached, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
+import type { AttachedStreams, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
 import { HomeStreams } from '../../../../src/agent/jobs/streams/home-streams.ts';
-import { attacher } from '../../../../src/agent/jobs/streams/streams.ts';
+import { createStreamAttacher } from '../../../../src/agent/jobs/streams/streams.ts';
 import { FarmError } from '../../../../src/base/errors.ts';
-import { answer } from '../../../../src/cluster/link/link.ts';
+import { serveCall } from '../../../../src/cluster/link/link.ts';
 import { positionsCall } from '../../../../src/cluster/messages/jobs.ts';
 import { type Ended, type StreamsHeader, streamsPurpose } from '../../../../src/cluster/messages/streams.ts';
 import { jobSpec } from '../../../support/fake-engine.ts';
@@ -26,7 +25,7 @@ const spec = jobSpec(home, 100);
 const place = mkdtempSync(join(tmpdir(), 'farm-notes-'));
 afterAll(() => rmSync(place, { recursive: true }));
 
-/** A pipe as the kernel has it: it outlives its writers. Bytes for which it has no room wait with their writer, and are lost with it. */
+/** Simulates a kernel pipe, which outlives its writers. Bytes that do not fit are buffered in the writer and lost with it. */
 function pipe(room: number) {
   let text = '';
   const waiting = new Set<() => void>();
@@ -94,7 +93,7 @@ function source() {
   };
 }
 
-/** Takes the bytes that a stream has read and that nobody has taken. */
+/** Drains a stream's read buffer. */
 function taken(from: Readable, most?: number): Buffer {
   const parts: Buffer[] = [];
   for (let chunk: Buffer | null = from.read(most); chunk !== null; chunk = from.read(most)) {
@@ -120,7 +119,7 @@ const turns = async (count: number) => {
 };
 
 /** A program away from home, with an agent at each end that can be replaced. */
-function world(name: string) {
+function environment(name: string) {
   const directory = mkdtempSync(join(place, name));
   const network = fakeNetwork();
   const [stdin, stdout] = [pipe(9000), pipe(9000)];
@@ -136,7 +135,7 @@ function world(name: string) {
       pipes: { input, output, errors: undefined },
       onStopped() {},
       onEnded: (ended) => void ends.push(ended),
-      onFault: (why) => void faults.push(why),
+      onProtocolError: (why) => void faults.push(why),
     });
     return { streams, input, output };
   };
@@ -144,10 +143,10 @@ function world(name: string) {
   network.link(home).serve(streamsPurpose, (_from, value, stream) => {
     const header = value as StreamsHeader;
     if (atHome === undefined) stream.destroy();
-    else if (!atHome.streams.canFollow(header)) faults.push(`the home cannot follow ${JSON.stringify(header)}`);
+    else if (!atHome.streams.canResume(header)) faults.push(`the home cannot follow ${JSON.stringify(header)}`);
     else atHome.streams.connect(stream, header);
   });
-  answer(network.link(home), positionsCall, () => {
+  serveCall(network.link(home), positionsCall, () => {
     if (atHome === undefined) throw new FarmError('job.starting', 'its deputy is not back');
     return atHome.streams.positions() ?? {};
   });
@@ -171,9 +170,9 @@ function world(name: string) {
     };
   };
   const log = (_level: string, event: string, fields: Record<string, unknown> = {}): void => void events.push({ event, fields });
-  const attach = attacher({ link: network.link(away), log, isStopped: async () => false });
+  const attach = createStreamAttacher({ link: network.link(away), log, isStopped: async () => false });
   let job = openJob();
-  let attached: Attached | undefined = attach(job, undefined);
+  let attached: AttachedStreams | undefined = attach(job, undefined);
 
   return {
     ...{ network, typed, writes, ends, faults, events, stdin, stdout, directory },
@@ -183,7 +182,7 @@ function world(name: string) {
     },
     /** Cuts the network of the home; the job's node does not know it yet. */
     hush: () => network.fail(home),
-    /** Ends the agent at once, and returns the bytes that are lost: the agent had read them, and nobody else has. */
+    /** Kills the agent and returns the bytes lost in its buffers. */
     killJobsAgent() {
       network.fail(away);
       network.heal(away);
@@ -211,7 +210,7 @@ function world(name: string) {
         for (const stream of [input, output]) stream.destroy();
         return Buffer.alloc(0);
       });
-      keepFor(join(directory, 'home'), state);
+      saveHandoverFile(join(directory, 'home'), state);
     },
     killHome() {
       network.cut();
@@ -223,17 +222,17 @@ function world(name: string) {
     startHome() {
       if (atHome !== undefined) return;
       atHome = openHome();
-      const left = takeKept(join(directory, 'home'), readHomeStreams);
-      if (left !== undefined) atHome.streams.goOn(left);
+      const left = consumeHandoverFile(join(directory, 'home'), readHomeStreams);
+      if (left !== undefined) atHome.streams.restoreState(left);
     },
   };
 }
 
 type Step = 'type' | 'write' | 'write much' | 'read' | 'take' | 'cut' | 'stop there' | 'start there' | 'stop here' | 'start here' | 'wait';
 
-describe('agents that end in order', () => {
-  test('leave all bytes that had no room yet to the next agents, even if one of those ends before it has heard of the job', async () => {
-    const { writes, stdout, stdin, typed, faults, ends, ...agents } = world('full-');
+describe('agents that shut down cleanly', () => {
+  test('hand buffered bytes to their successors, even if one stops before learning of the job', async () => {
+    const { writes, stdout, stdin, typed, faults, ends, ...agents } = environment('full-');
     const [seen, came] = [gathered(stdout.read), gathered(stdin.read)];
     const [input, output] = ['input;'.repeat(40_000), 'output;'.repeat(40_000)];
     typed.write(input);
@@ -258,7 +257,7 @@ describe('agents that end in order', () => {
     expect(faults).toEqual([]);
   });
 
-  test('leave the streams of a job to the next agents, each byte once, in whatever order the agents end and begin', async () => {
+  test('hand over streams with each byte once, in any order of stops and starts', async () => {
     const words: readonly Step[] = [
       'type',
       'write',
@@ -276,7 +275,7 @@ describe('agents that end in order', () => {
     ];
     await assertInTime(
       fc.asyncProperty(fc.array(fc.constantFrom(...words), { minLength: 5, maxLength: 40 }), async (steps) => {
-        const { network, typed, writes, ends, faults, stdin, stdout, events, ...agents } = world('property-');
+        const { network, typed, writes, ends, faults, stdin, stdout, events, ...agents } = environment('property-');
         const wanted = { input: '', output: '' };
         const got = { input: '', output: '' };
         let count = 0;
@@ -334,8 +333,8 @@ describe('agents that end in order', () => {
 });
 
 describe('after an agent was killed', () => {
-  test('the next agent asks the home how far the streams are, goes on there, and logs how much is lost', async () => {
-    const { network, writes, stdout, stdin, typed, events, faults, ends, ...agents } = world('killed-');
+  test('the next agent resumes at the home’s offsets and logs how much was lost', async () => {
+    const { network, writes, stdout, stdin, typed, events, faults, ends, ...agents } = environment('killed-');
     writes.write('a'.repeat(5000));
     typed.write('input');
     const seen = gathered(stdout.read);
@@ -362,8 +361,8 @@ describe('after an agent was killed', () => {
     ]);
   });
 
-  test('a home gets back the input that its job had not read yet, so the job reads on and can move', async () => {
-    const { typed, stdin, faults, events, ...agents } = world('unread-');
+  test('a home gets unread input back, so the job can keep reading and migrate', async () => {
+    const { typed, stdin, faults, events, ...agents } = environment('unread-');
     const came = gathered(stdin.read);
     typed.write('first;'.repeat(8000));
     await turns(100); // all of the input is at the job's node, and fills the pipe
@@ -377,8 +376,8 @@ describe('after an agent was killed', () => {
     expect([faults, events]).toEqual([[], []]);
   });
 
-  test('the streams wait for a silent home, and go on from the note if the home does not know either', async () => {
-    const { network, writes, stdout, typed, stdin, events, faults, ...agents } = world('silent-');
+  test('streams wait for a silent home, and resume from the saved offsets if it has none', async () => {
+    const { network, writes, stdout, typed, stdin, events, faults, ...agents } = environment('silent-');
     writes.write('a'.repeat(100));
     typed.write('in');
     const came = gathered(stdin.read);
@@ -401,7 +400,7 @@ describe('after an agent was killed', () => {
     expect(faults).toEqual([]);
   });
 
-  test('a note that was cut off is ignored, and a state that was kept in order is returned once', () => {
+  test('truncated offsets are ignored, and cleanly saved state is returned once', () => {
     const directory = mkdtempSync(join(place, 'notes-'));
     writeFileSync(join(directory, 'positions.json'), '{"input":');
     expect(jobNotes(directory).left()).toBeUndefined();

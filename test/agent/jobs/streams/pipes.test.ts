@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
-import { closeEnds, closeSides, type Pipe, startHolder } from '../../../../src/agent/jobs/criu/holder.ts';
-import { leadingWords, scriptEnvironment, startScript } from '../../../../src/agent/jobs/criu/init.ts';
-import { drainPipe, InputPipe, lyingIn, OutputPipe, reopen } from '../../../../src/agent/jobs/streams/pipes.ts';
+import { closePipeEnds, closeAgentFds, type Pipe, startHolder } from '../../../../src/agent/jobs/criu/pipe-holder.ts';
+import { wrapperArgs, scriptEnvironment, startScript } from '../../../../src/agent/jobs/criu/init.ts';
+import { drainPipe, InputPipe, peekPipe, OutputPipe, reopen } from '../../../../src/agent/jobs/streams/pipes.ts';
 import { quoted } from '../../../../src/base/shell.ts';
 import type { JobSpec } from '../../../../src/cluster/messages/job-spec.ts';
 
@@ -18,13 +18,13 @@ async function onePipe(): Promise<Pipe> {
   const { holder, ends, sides } = await startHolder('/nonexistent', '/nonexistent', false);
   process.kill(holder, 'SIGKILL');
   await vi.waitUntil(() => !existsSync(`/proc/${holder}`), { timeout: 10_000, interval: 2 });
-  closeSides(sides);
+  closeAgentFds(sides);
   for (const { reader, writer } of [ends.input, ends.status]) for (const fd of [reader, writer]) closeSync(fd);
   return ends.output;
 }
 
 describe('pipes', () => {
-  it('are anonymous, and a holder whose job never began says that it was killed', async () => {
+  it('are anonymous, and a holder whose job never started reports it as killed', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'farm-pipes-'));
     const { holder, ends, sides } = await startHolder(directory, directory, true);
     const pipes = [ends.input, ends.output, ends.errors ?? expect.unreachable()];
@@ -35,15 +35,15 @@ describe('pipes', () => {
       writeSync(writer, 'x');
       expect(readSync(reader, Buffer.alloc(8))).toBe(1);
     }
-    closeEnds(ends);
-    closeSides(sides);
+    closePipeEnds(ends);
+    closeAgentFds(sides);
     await expect.poll(() => readFileSync(join(directory, 'status'), 'utf8')).toBe('137\n');
     process.kill(holder, 'SIGKILL');
     rmSync(directory, { recursive: true });
   });
 
   const fast = async (output: OutputPipe, writer: number): Promise<string> => {
-    output.on('readable', () => {}); // a listener, as a reader has that waits for room
+    output.on('readable', () => {}); // simulates a reader under back pressure
     let written = '';
     for (let round = 0; round < 12; round += 1) {
       for (;;) {
@@ -101,7 +101,7 @@ describe('pipes', () => {
     closeSync(writer);
     const sent = Buffer.alloc(300_000, 'abcdefg');
     for (let at = 0; at < sent.length; at += 50_000) input.write(sent.subarray(at, at + 50_000));
-    const unread = await input.take();
+    const unread = await input.reclaim();
     expect(unread.equals(sent)).toBe(true);
     input.write('later');
     const output = new OutputPipe(reopen('self', reader, 'read'), () => {});
@@ -122,20 +122,20 @@ describe('pipes', () => {
     closeSync(writer);
     const { pid = 0 } = job;
     await vi.waitUntil(() => readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') T '), { timeout: 10_000 });
-    for (let time = 0; time < 2; time += 1) expect(lyingIn(pid, 0).toString() === text).toBe(true);
+    for (let time = 0; time < 2; time += 1) expect(peekPipe(pid, 0).toString() === text).toBe(true);
     job.kill('SIGCONT');
     const read: Buffer[] = [];
     for await (const part of job.stdout ?? []) read.push(part as Buffer);
     expect(Buffer.concat(read).toString() === text).toBe(true);
   });
 
-  it('give an ending agent the input that a move had taken back and that they do not hold again', async () => {
+  it('hand a stopping agent the input that a migration reclaimed and that no longer fits', async () => {
     const { reader, writer } = await onePipe();
     const input = new InputPipe(reopen('self', writer, 'write'), () => {});
     closeSync(writer);
     const sent = Buffer.alloc(150_000, 'abcdefg');
     input.write(sent);
-    input.release(await input.take());
+    input.release(await input.reclaim());
     input.write('is still with its writer');
     await new Promise((resolve) => setImmediate(resolve));
     const left = input.letBe();
@@ -146,19 +146,19 @@ describe('pipes', () => {
     expect(Buffer.concat([there, left]).equals(sent)).toBe(true);
   });
 
-  it('do not deliver later input while a move has taken the unread input back', async () => {
+  it('hold back new input while a migration has reclaimed the unread input', async () => {
     const { reader, writer } = await onePipe();
     const input = new InputPipe(reopen('self', writer, 'write'), () => {});
     closeSync(writer);
     const delivered: string[] = [];
     const write = (text: string) => new Promise<void>((resolve) => input.write(text, () => resolve(void delivered.push(text))));
     const before = write('before');
-    const unread = await input.take();
+    const unread = await input.reclaim();
     await before;
     expect(unread.toString()).toBe('before');
     const after = [write('after'), write('last')];
     await new Promise((resolve) => setImmediate(resolve));
-    expect(delivered).toEqual(['before']); // otherwise a move would count these bytes as read, and nobody would have them
+    expect(delivered).toEqual(['before']); // otherwise a migration would count these bytes as read and lose them
     input.release(unread);
     await Promise.all(after);
     expect(delivered).toEqual(['before', 'after', 'last']);
@@ -289,7 +289,7 @@ describe('a program', () => {
       { resource: 'fsize', soft: 2 ** 40, hard: undefined },
     ];
     const shown = (change: Partial<JobSpec>, line: string): string => {
-      const [command = '', ...args] = leadingWords({ ...spec, ...change });
+      const [command = '', ...args] = wrapperArgs({ ...spec, ...change });
       return execFileSync(command, [...args, 'sh', '-c', line], { encoding: 'utf8', cwd: '/' });
     };
     expect(shown({ niceness: 19, limits }, 'nice; prlimit -n -f --raw --noheadings -o SOFT,HARD')).toBe('19\n50 60\n1099511627776 unlimited\n');
@@ -300,7 +300,7 @@ describe('a program', () => {
   });
 
   it('gets a terminal of its size, and no limit that Linux does not have', () => {
-    expect(leadingWords({ ...spec, streams: 'terminal', window: { columns: 80, rows: 24 } }).slice(-2)).toEqual(['24', '80']);
-    expect(() => leadingWords({ ...spec, limits: [{ resource: 'nofile=1 --as', soft: 1, hard: 1 }] })).toThrow(/no limit/);
+    expect(wrapperArgs({ ...spec, streams: 'terminal', window: { columns: 80, rows: 24 } }).slice(-2)).toEqual(['24', '80']);
+    expect(() => wrapperArgs({ ...spec, limits: [{ resource: 'nofile=1 --as', soft: 1, hard: 1 }] })).toThrow(/no limit/);
   });
 });

@@ -1,18 +1,18 @@
-// The streams of a job between its node and its home lose no byte and repeat none, whatever moves, breaks or waits.
+// Job streams deliver each byte exactly once despite migrations, disconnects and back pressure.
 
 import { PassThrough, type Readable, Writable } from 'node:stream';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { Attached, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
-import { backlogMax, Incoming, Outgoing } from '../../../../src/agent/jobs/streams/channel.ts';
+import type { AttachedStreams, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
+import { maxBacklogBytes, Incoming, Outgoing } from '../../../../src/agent/jobs/streams/channel.ts';
 import { HomeStreams } from '../../../../src/agent/jobs/streams/home-streams.ts';
-import { attacher } from '../../../../src/agent/jobs/streams/streams.ts';
+import { createStreamAttacher } from '../../../../src/agent/jobs/streams/streams.ts';
 import { encodeLine } from '../../../../src/agent/jobs/streams/text-lines.ts';
 import { duplexPair } from '../../../../src/base/duplex-pair.ts';
 import { WireError } from '../../../../src/base/errors.ts';
 import type { JobSpec } from '../../../../src/cluster/messages/job-spec.ts';
-import type { StreamPositions } from '../../../../src/cluster/messages/luggage.ts';
-import { encodeStreamFrame, type StreamFrame, streamFrames } from '../../../../src/cluster/messages/stream-frames.ts';
+import type { StreamPositions } from '../../../../src/cluster/messages/job-metadata.ts';
+import { encodeStreamFrame, type StreamFrame, streamFrameDecoder } from '../../../../src/cluster/messages/stream-frames.ts';
 import { type Ended, type StreamsHeader, streamsPurpose } from '../../../../src/cluster/messages/streams.ts';
 import { fakeNetwork } from '../../../support/fake-link.ts';
 import { assertInTime } from '../../../support/fuzz.ts';
@@ -104,7 +104,7 @@ const turns = async (count: number) => {
   for (let i = 0; i < count; i += 1) await turn();
 };
 
-function world() {
+function environment() {
   const network = fakeNetwork();
   const pipes = {
     input: new PassThrough({ highWaterMark: 500 }),
@@ -120,12 +120,12 @@ function world() {
       stops += 1;
     },
     onEnded: (ended) => void ends.push(ended),
-    onFault: (why) => void faults.push(why),
+    onProtocolError: (why) => void faults.push(why),
   });
   network.link(home).serve(streamsPurpose, (_from, header, stream) => streams.connect(stream, header as StreamsHeader));
   const stopped = { now: false };
-  const attachAt = (node: number, job: RunningJob, from?: StreamPositions): Attached =>
-    attacher({ link: network.link(node), log: () => {}, isStopped: async () => stopped.now })(job, from);
+  const attachAt = (node: number, job: RunningJob, from?: StreamPositions): AttachedStreams =>
+    createStreamAttacher({ link: network.link(node), log: () => {}, isStopped: async () => stopped.now })(job, from);
   return { network, pipes, faults, ends, streams, attachAt, stopped, stops: () => stops };
 }
 
@@ -143,12 +143,12 @@ function collect(stream: Readable): { readonly text: () => string; readonly read
 
 type Step = 'input' | 'output' | 'errors' | 'read' | 'cut' | 'move' | 'fail' | 'abort' | 'signal' | 'wait';
 
-describe('a job that moves', () => {
+describe('a migrating job', () => {
   test('loses no byte and repeats none, wherever the network breaks', async () => {
     const step = fc.constantFrom<Step>('input', 'output', 'errors', 'input', 'output', 'read', 'read', 'cut', 'move', 'fail', 'abort', 'signal', 'wait');
     await assertInTime(
       fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 50 }), async (steps) => {
-        const { network, pipes, faults, ends, streams, attachAt } = world();
+        const { network, pipes, faults, ends, streams, attachAt } = environment();
         const stdin: Buffer[] = [];
         const wrote = { input: '', output: '', errors: '' };
         const out = collect(pipes.output);
@@ -234,7 +234,7 @@ describe('a job that moves', () => {
   });
 
   test('gets all of its input, the end of the input, and each signal once', async () => {
-    const { network, pipes, streams, attachAt } = world();
+    const { network, pipes, streams, attachAt } = environment();
     const stdin: Buffer[] = [];
     const first = new FakeJob(stdin);
     const attached = attachAt(2, first);
@@ -256,7 +256,7 @@ describe('a job that moves', () => {
   });
 
   test('sees the end of its input at the next node, too', async () => {
-    const { pipes, attachAt } = world();
+    const { pipes, attachAt } = environment();
     const first = new FakeJob([]);
     const attached = attachAt(2, first);
     pipes.input.end();
@@ -271,8 +271,8 @@ describe('a job that moves', () => {
 });
 
 describe('back pressure', () => {
-  test('makes a job wait whose output nobody reads', async () => {
-    const { attachAt } = world();
+  test('blocks a job whose output is not read', async () => {
+    const { attachAt } = environment();
     const job = new FakeJob([]);
     attachAt(2, job);
     let written = 0;
@@ -288,8 +288,8 @@ describe('back pressure', () => {
     expect(written).toBeLessThan(200_000);
   });
 
-  test('makes a user wait whose job does not read', async () => {
-    const { pipes, attachAt } = world();
+  test('blocks a user whose job does not read', async () => {
+    const { pipes, attachAt } = environment();
     const job = new FakeJob([]);
     job.frozen = true;
     attachAt(2, job);
@@ -308,7 +308,7 @@ describe('back pressure', () => {
 
 describe('the end of a stream', () => {
   test('a job cannot write any more when the reader at home is gone', async () => {
-    const { pipes, attachAt } = world();
+    const { pipes, attachAt } = environment();
     const job = new FakeJob([]);
     attachAt(2, job);
     pipes.output.destroy();
@@ -317,8 +317,8 @@ describe('the end of a stream', () => {
     expect(job.errors.destroyed).toBe(false);
   });
 
-  test('a job whose reader is gone may still write at the next node, before it hears of that', async () => {
-    const { pipes, attachAt, ends, faults } = world();
+  test('a job whose reader is gone may still write on the next node until notified', async () => {
+    const { pipes, attachAt, ends, faults } = environment();
     const job = new FakeJob([]);
     const attached = attachAt(2, job);
     pipes.output.destroy();
@@ -337,7 +337,7 @@ describe('the end of a stream', () => {
   });
 
   test('whoever writes to a job notices when the job closes its input', async () => {
-    const { pipes, attachAt } = world();
+    const { pipes, attachAt } = environment();
     const job = new FakeJob([]);
     attachAt(2, job);
     pipes.input.write('x');
@@ -346,11 +346,11 @@ describe('the end of a stream', () => {
     await expect.poll(() => pipes.input.destroyed).toBe(true);
   });
 
-  test('a job has ended as soon as its home hears so, even if the connection ends at once', async () => {
+  test('a job counts as exited once its home is notified, even if the connection closes at once', async () => {
     const [near, far] = duplexPair();
     const [ends, output]: [Ended[], PassThrough] = [[], new PassThrough()];
     const pipes = { input: new PassThrough(), output, errors: undefined };
-    const streams = new HomeStreams({ pipes, onStopped() {}, onEnded: (ended) => ends.push(ended), onFault: (why) => expect.unreachable(why) });
+    const streams = new HomeStreams({ pipes, onStopped() {}, onEnded: (ended) => ends.push(ended), onProtocolError: (why) => expect.unreachable(why) });
     const at = { input: 0, control: 0, output: 0, errors: 0, events: 0 };
     streams.connect(near, { id: spec.id, begins: true, at, unused: { input: '', control: '' }, inputEnded: false, life: 0 });
     const said = encodeLine({ ended: { status: 3, cpuTime: 0 } });
@@ -366,10 +366,10 @@ describe('the end of a stream', () => {
 
   test('the node of a job kills it if the home does not know the job', async () => {
     const network = fakeNetwork();
-    const { sayUnknown } = await import('../../../../src/agent/jobs/streams/home-streams.ts');
-    network.link(home).serve(streamsPurpose, (_from, _header, stream) => sayUnknown(stream));
+    const { rejectUnknownJob } = await import('../../../../src/agent/jobs/streams/home-streams.ts');
+    network.link(home).serve(streamsPurpose, (_from, _header, stream) => rejectUnknownJob(stream));
     const job = new FakeJob([]);
-    await attacher({ link: network.link(2), log: () => {}, isStopped: async () => false })(job, undefined).over;
+    await createStreamAttacher({ link: network.link(2), log: () => {}, isStopped: async () => false })(job, undefined).over;
     expect(job.signals).toEqual(['SIGKILL']);
   });
 });
@@ -379,7 +379,7 @@ describe('Ctrl-Z', () => {
     ['stops the deputy when the foreground stays stopped', true, 1],
     ['does not stop the deputy when a program uses the key itself', false, 0],
   ])('%s', async (_name, stops, count) => {
-    const { pipes, attachAt, stopped, stops: told } = world();
+    const { pipes, attachAt, stopped, stops: told } = environment();
     stopped.now = stops;
     const job = Object.assign(new FakeJob([]), { spec: { ...spec, streams: 'terminal' } });
     attachAt(2, job);
@@ -400,11 +400,11 @@ describe('frames', () => {
     fc.constant({ kind: 'unknown' }),
   ) as fc.Arbitrary<StreamFrame>;
 
-  test('are the same after the transfer, however their bytes are cut', () => {
+  test('round-trip with any chunking', () => {
     fc.assert(
       fc.property(fc.array(frame), fc.integer({ min: 1, max: 50 }), (frames, size) => {
         const bytes = Buffer.concat(frames.map(encodeStreamFrame));
-        const cut = streamFrames();
+        const cut = streamFrameDecoder();
         const found: StreamFrame[] = [];
         for (let at = 0; at < bytes.length; at += size) found.push(...cut(bytes.subarray(at, at + size)));
         expect(found).toEqual(frames);
@@ -413,11 +413,11 @@ describe('frames', () => {
     );
   });
 
-  test('any bytes are frames or a WireError', () => {
+  test('arbitrary bytes yield frames or a WireError', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         try {
-          streamFrames()(Buffer.from(bytes));
+          streamFrameDecoder()(Buffer.from(bytes));
         } catch (error) {
           expect(error).toBeInstanceOf(WireError);
         }
@@ -430,7 +430,7 @@ describe('frames', () => {
     const into = new Incoming(10);
     expect(() => into.take(11, Buffer.from('a'))).toThrow(WireError);
     expect(into.take(8, Buffer.from('abc')).toString()).toBe('c');
-    expect(() => into.take(11, Buffer.alloc(backlogMax + 1))).toThrow(WireError);
+    expect(() => into.take(11, Buffer.alloc(maxBacklogBytes + 1))).toThrow(WireError);
     const out = new Outgoing(10);
     expect(() => out.acknowledge(11, 11)).toThrow(WireError);
     expect(() => out.restart(9, 9)).toThrow(WireError);

@@ -2,9 +2,9 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { WireError } from '../../../../src/base/errors.ts';
-import { newTable } from '../../../../src/cluster/members.ts';
-import { type AgentReport, readReport, reportBytesMax, seenMax } from '../../../../src/cluster/messages/server/report.ts';
-import { isSpeaker, reportMembers, reportSeen } from '../../../../src/cluster/reported.ts';
+import { newMemberTable } from '../../../../src/cluster/members.ts';
+import { type AgentReport, readReport, maxReportBytes, maxSeenMembers } from '../../../../src/cluster/messages/server/report.ts';
+import { isSpeaker, reportMembers, reportSeen } from '../../../../src/cluster/member-reports.ts';
 import { step } from '../../../../src/cluster/rounds.ts';
 import { untilFuzzed } from '../../../support/fuzz.ts';
 import { facts, measures } from '../../facts.ts';
@@ -84,7 +84,7 @@ describe('refused reports', () => {
     ['state', { ...report, members: [{ id: 2, state: 'asleep' }] }],
     ['age', { ...report, members: [{ id: 2, state: 'alive', age: -1 }] }],
     ['seen', { ...report, seen: undefined }],
-    ['seen', { ...report, seen: Array.from({ length: seenMax + 1 }, () => report.seen[0]) }],
+    ['seen', { ...report, seen: Array.from({ length: maxSeenMembers + 1 }, () => report.seen[0]) }],
     ['state', { ...report, seen: [{ ...report.seen[0], state: 'asleep' }] }],
     ['age', { ...report, seen: [{ ...report.seen[0], age: -1 }] }],
     ['speed', { ...report, seen: [{ ...report.seen[0], facts: { ...facts, speed: 0 } }] }],
@@ -105,7 +105,7 @@ describe('refused reports', () => {
 
 describe('a cluster of 2,000 members', () => {
   const ids = Array.from({ length: 2000 }, (_, i) => i + 1);
-  const table = newTable('farm', 1, ids, 1, facts, 1000, 0);
+  const table = newMemberTable('farm', 1, ids, 1, facts, 1000, 0);
   const say = (sender: number, kind: 'ack' | 'leave') => {
     const entries = [{ id: sender, incarnation: 1, refutation: 0, beat: 1, age: 0, facts }];
     const gossip = { kind, cluster: 'farm', sender, recipient: 1, incarnation: 1, echo: 1, sequence: 1, subject: sender, claims: [], entries };
@@ -114,7 +114,7 @@ describe('a cluster of 2,000 members', () => {
   for (const id of ids.slice(1, 1001)) say(id, 'ack');
   say(2000, 'leave');
 
-  test('a report counts all members, and names those in trouble first', () => {
+  test('a report counts all members and lists unhealthy ones first', () => {
     const { counts, members } = reportMembers(table, 1234);
     expect(counts).toEqual({ unknown: 998, alive: 1000, suspect: 0, dead: 0, left: 1 });
     expect(members).toHaveLength(64);
@@ -124,24 +124,24 @@ describe('a cluster of 2,000 members', () => {
     ]);
   });
 
-  test('the speaker tells all that it knows of all members, so many in a report, which stays below the limit', () => {
+  test('the speaker reports all members in batches below the size limit', () => {
     expect(isSpeaker(table)).toBe(true);
     const told = new Set<number>();
     let after = 0;
-    for (let i = 0; i < Math.ceil(1001 / (seenMax - 1)); i += 1) {
+    for (let i = 0; i < Math.ceil(1001 / (maxSeenMembers - 1)); i += 1) {
       const seen = reportSeen(table, after, 1234);
       expect(seen[0]?.id).toBe(1);
       for (const { id } of seen) told.add(id);
       after = seen.at(-1)?.id ?? 0;
       const whole = { ...report, ...reportMembers(table, 1234), seen };
-      expect(JSON.stringify(whole).length).toBeLessThan(reportBytesMax);
+      expect(JSON.stringify(whole).length).toBeLessThan(maxReportBytes);
       expect(readReport(JSON.parse(JSON.stringify(whole)))).toEqual(whole);
     }
     expect(told.size).toBe(1002);
   });
 
-  test('a node that is not the speaker tells of itself only', () => {
-    const other = newTable('farm', 9, ids, 1, facts, 1000, 0);
+  test('other nodes report only themselves', () => {
+    const other = newMemberTable('farm', 9, ids, 1, facts, 1000, 0);
     const entries = [{ id: 4, incarnation: 1, refutation: 0, beat: 1, age: 0, facts }];
     const gossip = { kind: 'ack', cluster: 'farm', sender: 4, recipient: 9, incarnation: 1, echo: 1, sequence: 1, subject: 4, claims: [], entries } as const;
     step(other, { kind: 'heard', gossip, from: 4 }, 0, () => 0.5);

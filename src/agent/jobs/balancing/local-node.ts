@@ -1,0 +1,57 @@
+// Describes this node for the balancer: how much its owner's programs want, and how much memory jobs may take.
+// docs/jobs/balancing.md.
+
+import type { Job } from '../../../cluster/balancing/job.ts';
+import type { MoveRates } from '../../../cluster/balancing/migration-time.ts';
+import type { NodeView } from '../../../cluster/balancing/node-view.ts';
+import type { LocalNode, PendingMigrations } from '../../../cluster/balancing/situation.ts';
+import type { AdminFlags } from '../../../cluster/entry.ts';
+
+export interface MachineSnapshot {
+  readonly flags: AdminFlags;
+  readonly cpus: number;
+  readonly speed: number;
+  /** Average runnable tasks since the last round. `working`: busy CPUs. */
+  readonly runnable: number;
+  readonly working: number;
+  /** The agent's share: CPUs used and tasks waiting. */
+  readonly agent: { readonly working: number; readonly waiting: number };
+  /** Memory in bytes. `free`: MemAvailable. */
+  readonly memory: { readonly total: number; readonly free: number };
+  /** PSI `some avg10` of memory, percent. */
+  readonly memoryPressure: number;
+}
+
+/** Getters for the current inputs of the balancing rules. */
+export interface BalancerInputs {
+  readonly own: () => LocalNode;
+  readonly jobs: () => readonly Job[];
+  readonly views: () => readonly NodeView[];
+  readonly underWay: () => PendingMigrations;
+}
+
+/** Returns the number of runnable tasks per running task. */
+export function contention({ runnable, working }: MachineSnapshot): number {
+  return working > 0.01 ? Math.max(1, runnable / working) : 1;
+}
+
+/** Memory reserved for the node itself (cluster/load.ts). */
+const reservedMemoryFraction = 1 / 20;
+
+/** Averaging period, so that a compiler's pauses do not admit guests and a short burst does not evict them. */
+const smoothingSeconds = 8;
+
+/** Advances the smoothed CPU demand of non-job programs by one second. `jobs`: CPUs used by jobs, and jobs waiting for a CPU. Assumes average contention, capped by the waiting not due to jobs or the agent: high-priority tasks such as kernel threads hardly wait. */
+export function nextBackgroundLoad(before: number, machine: MachineSnapshot, jobs: { readonly working: number; readonly waiting: number }): number {
+  const { runnable, working, agent } = machine;
+  const worked = Math.max(0, working - jobs.working - agent.working);
+  const waited = Math.max(0, runnable - working - jobs.waiting - agent.waiting);
+  const now = Math.min(worked * contention(machine), worked + waited);
+  return (before * (smoothingSeconds - 1) + now) / smoothingSeconds;
+}
+
+export function describeLocalNode(id: number, machine: MachineSnapshot, background: number, rates: MoveRates): LocalNode {
+  const { flags, cpus, speed, memory, memoryPressure } = machine;
+  const usable = Math.floor(memory.free - memory.total * reservedMemoryFraction);
+  return { id, flags, cpus, speed, background, memory: { total: memory.total, usable }, memoryPressure, rates };
+}

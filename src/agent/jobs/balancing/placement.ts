@@ -1,0 +1,50 @@
+// Chooses the node on which a new job starts.
+
+import type { Job } from '../../../cluster/balancing/job.ts';
+import type { NodeView } from '../../../cluster/balancing/node-view.ts';
+import { rankStartNodes } from '../../../cluster/balancing/placement.ts';
+import { noPendingMigrations } from '../../../cluster/balancing/situation.ts';
+import { standardSpeed } from '../../../cluster/load.ts';
+import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
+import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
+import type { ThisNode } from '../job/this-node.ts';
+import type { BalancerInputs } from './local-node.ts';
+
+/** Time until a new job shows in its node's gossiped load. Until then its load is added locally. */
+const loadLagMs = 10_000;
+
+/** Returns a function that chooses the node for a new job, among those that its user allows. */
+export function createJobPlacer({ self, now }: Pick<ThisNode, 'self' | 'now'>, inputs: BalancerInputs): (spec: JobSpec, jobOptions: JobOptions) => number {
+  /** Recently placed jobs. */
+  let placed: readonly { readonly job: Job; readonly node: number }[] = [];
+
+  const withPlaced = (view: NodeView): NodeView => {
+    const count = placed.filter(({ node }) => node === view.id).length;
+    return count === 0 ? view : { ...view, load: view.load + (count * 100 * standardSpeed) / (view.cpus * view.speed) };
+  };
+
+  return ({ id }, jobOptions) => {
+    const here = inputs.jobs();
+    placed = placed.filter(({ job }) => now() - job.since < loadLagMs && !here.some((each) => each.id === job.id));
+    const starting = placed.filter(({ node }) => node === self).map(({ job }) => job);
+    const job: Job = {
+      id,
+      home: self,
+      cpu: 1,
+      memory: 0,
+      dirtyRate: 0,
+      traffic: { node: self, ratio: 0 },
+      used: 0,
+      since: now(),
+      moves: 0,
+      left: [],
+      locked: false,
+      cantMove: [],
+      recalled: false,
+      allowed: jobOptions.allowed === undefined ? undefined : new Set(jobOptions.allowed),
+    };
+    const [node = self] = rankStartNodes(inputs.own(), [...here, ...starting], job, inputs.views().map(withPlaced), noPendingMigrations, now());
+    placed = [...placed, { job, node }];
+    return node;
+  };
+}

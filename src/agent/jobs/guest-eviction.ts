@@ -1,0 +1,70 @@
+// Sends guests away while somebody sits at this node, and before the machine shuts down. docs/jobs/balancing.md
+// The node then has the flags `block` and `expel`, which the balancers of all nodes know; what an administrator has set is kept apart.
+import { setTimeout as delay } from 'node:timers/promises';
+import { errorMessage } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import type { AdminFlags } from '../../cluster/entry.ts';
+import { watchPresence } from '../machine/presence.ts';
+import type { UserPriorityRule } from '../settings/openmosix-config.ts';
+
+const presencePollMs = 1000;
+/** Maximum shutdown delay. Must be below the unit's TimeoutStopSec. */
+const evacuationTimeoutMs = 90_000;
+
+export interface GuestEvictionOptions {
+  /** Undefined disables eviction on user presence. */
+  readonly rule: UserPriorityRule | undefined;
+  /** Returns the flags that an administrator has set. */
+  readonly flags: () => AdminFlags;
+  readonly guests: () => number;
+  /** Announces a flag change to the cluster. */
+  readonly tell: () => void;
+  readonly now: () => number;
+  readonly log: Log;
+}
+
+export interface GuestEviction {
+  /** Returns the effective flags. */
+  flags(): AdminFlags;
+  isSeated(): boolean;
+  /** Evicts guests permanently. Resolves when `waiting` returns 0, or on timeout. */
+  evacuate(waiting: () => number): Promise<void>;
+  close(): void;
+}
+
+export function startGuestEviction({ rule, flags, guests, tell, now, log }: GuestEvictionOptions): GuestEviction {
+  const presence = rule === undefined ? undefined : watchPresence(rule, { now });
+  let isSeated = false;
+  let isEvacuating = false;
+  const timer = presence === undefined ? undefined : setInterval(pollPresence, presencePollMs).unref();
+
+  function pollPresence(): void {
+    try {
+      if (presence === undefined || presence.poll() === isSeated) return;
+    } catch (error) {
+      clearInterval(timer);
+      log('error', 'person.unseen', { reason: errorMessage(error) });
+      if (!isSeated) return;
+    }
+    isSeated = !isSeated;
+    if (isSeated) log('info', 'person.came', { guests: guests() });
+    else log('info', 'person.left', { guests: guests() });
+    tell();
+  }
+
+  return {
+    isSeated: () => isSeated,
+    flags: () => (isSeated || isEvacuating ? { ...flags(), block: true, expel: flags().expel || guests() > 0 } : flags()),
+    async evacuate(waiting) {
+      isEvacuating = true;
+      tell();
+      log('info', 'shutdown.waits', { guests: guests() });
+      for (const until = now() + evacuationTimeoutMs; waiting() > 0 && now() < until; ) await delay(presencePollMs / 4);
+      if (guests() > 0) log('warn', 'shutdown.loses', { guests: guests() });
+    },
+    close() {
+      clearInterval(timer);
+      presence?.close();
+    },
+  };
+}

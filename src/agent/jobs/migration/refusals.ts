@@ -1,0 +1,17 @@
+// Messages explaining why a node refused a job.
+import type { RefusalReason } from '../../../cluster/balancing/job-admission.ts';
+
+const refusals: Readonly<Record<RefusalReason, string>> = {
+  blocked: 'takes no guests (mosctl block)',
+  pair: 'has another migration with this node in progress',
+  full: 'has too many jobs arriving',
+  memory: 'does not have enough free memory',
+  owner: 'is needed by its owner',
+  load: 'is busier than it seemed',
+  late: 'abandoned the migration, or its agent is stopping',
+  version: "cannot restore this node's jobs",
+};
+
+export function refusalText(node: number, why: RefusalReason): string {
+  return `node ${node} ${refusals[why]}`;
+}

@@ -1,0 +1,84 @@
+// Serves the farm server's requests for `farm job`, `farm power` and the web UI, one per stream. The link admits no other caller.
+import type { Duplex } from 'node:stream';
+import { FarmError, errorMessage, WireError } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import type { JobId } from '../../cluster/job-id.ts';
+import { encodeFailure } from '../../cluster/link/calls.ts';
+import { encodeFrame } from '../../cluster/link/frames.ts';
+import type { Link } from '../../cluster/link/link.ts';
+import { type JobList, type JobListed, type JobRequest, jobPurpose, maxListedJobs, type CheckpointSummary, readJobRequest } from '../../cluster/messages/server/jobs.ts';
+import { type AgentPowerRequest, powerPurpose, readAgentPowerRequest } from '../../cluster/messages/server/power.ts';
+
+export interface ServerRequestsOptions {
+  readonly link: Pick<Link, 'serve'>;
+  /** The jobs whose home this node is. */
+  readonly list: () => readonly JobListed[];
+  /** Checkpoints a job, wherever it runs. */
+  readonly checkpoint: (id: JobId) => Promise<CheckpointSummary>;
+  /** Restarts a job from its last checkpoint and returns its new node. */
+  readonly back: (id: JobId, node: number | undefined) => Promise<number>;
+  /** Restores a job whose home is lost: this node becomes its home. */
+  readonly adopt: (id: JobId) => Promise<void>;
+  /** Migrates a job and returns its new node. */
+  readonly move: (id: JobId, node: number) => Promise<number>;
+  /** Returns the lines of why(1). */
+  readonly why: (id: JobId) => readonly string[];
+  readonly signal: (id: JobId, signal: NodeJS.Signals) => void;
+  readonly log: Log;
+}
+
+export function serveJobRequests(options: ServerRequestsOptions): void {
+  options.link.serve(jobPurpose, (_from, header, stream) => void respond(stream, () => handleJobRequest(readJobRequest(header), options), options.log));
+}
+
+/** Serves `farm power`. Replies without waiting for the command, which terminates this agent. */
+export function servePowerRequests(link: Pick<Link, 'serve'>, run: (program: AgentPowerRequest['program']) => Promise<unknown>, log: Log): void {
+  const execute = (header: unknown): object => {
+    const { program } = readAgentPowerRequest(header);
+    log('info', 'power.ordered', { program });
+    run(program).catch((error: unknown) => log('error', 'power.failed', { program, reason: errorMessage(error) }));
+    return {};
+  };
+  link.serve(powerPurpose, (_from, header, stream) => void respond(stream, () => execute(header), log));
+}
+
+async function respond(stream: Duplex, work: () => unknown, log: Log): Promise<void> {
+  stream.on('error', () => stream.destroy()); // the server disconnected
+  stream.resume();
+  try {
+    stream.end(encodeFrame({ ok: true, value: await work() }));
+  } catch (error) {
+    // Other errors are checkpoint storage failures or bugs.
+    if (!(error instanceof FarmError || error instanceof WireError)) log('error', 'job.fault', { reason: errorMessage(error) });
+    stream.end(encodeFailure(error));
+  }
+}
+
+async function handleJobRequest(request: JobRequest, { list, checkpoint, back, adopt, move, why, signal }: ServerRequestsOptions): Promise<unknown> {
+  switch (request.ask) {
+    case 'list': {
+      const end = request.from + maxListedJobs;
+      const jobs = list();
+      return { jobs: jobs.slice(request.from, end), more: jobs.length > end } satisfies JobList;
+    }
+    case 'checkpoint':
+      return await checkpoint(request.job);
+    case 'restart':
+      return { node: await back(request.job, request.node) };
+    case 'restore':
+      await adopt(request.job);
+      return {};
+    case 'move':
+      return { node: await move(request.job, request.node) };
+    case 'why':
+      return { lines: why(request.job) };
+    case 'kill':
+      signal(request.job, signalOf(request.signal));
+      return {};
+  }
+}
+
+function signalOf(name: string): NodeJS.Signals {
+  if (!/^SIG[A-Z0-9]{2,8}$/.test(name)) throw new FarmError('job.signal', `"${name.replace(/[^\x20-\x7e]/g, '?')}" is not a signal`);
+  return name as NodeJS.Signals;
+}

@@ -1,0 +1,290 @@
+// Wires up this node's job engine, deputies, migrations and checkpoints, and their /hpc view.
+
+import { readFileSync } from 'node:fs';
+import { freemem, hostname, totalmem } from 'node:os';
+import { dirname, join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Ipv4 } from '../../base/addresses.ts';
+import { FarmError, errorMessage } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { run } from '../../base/processes.ts';
+import { viewsOf } from '../../cluster/balancing/node-view.ts';
+import type { Measures } from '../../cluster/entry.ts';
+import type { Link } from '../../cluster/link/link.ts';
+import type { ClusterMap } from '../../cluster/map/nodes.ts';
+import type { MemberTable } from '../../cluster/members.ts';
+import type { JobSpec } from '../../cluster/messages/job-spec.ts';
+import { lockHandoverCall, stringifyBigInts } from '../../cluster/messages/locks.ts';
+import type { JobReported } from '../../cluster/messages/server/jobs.ts';
+import { maxReportedJobs } from '../../cluster/messages/server/report.ts';
+import type { MigrationSource } from '../hpc-source.ts';
+import type { Sampler } from '../machine/sample.ts';
+import { mfsMountPoint } from '../mfs/server.ts';
+import { parseMounts, whyRootIsHidden } from '../mfs/shown-mounts.ts';
+import type { AgentState } from '../settings/persistent-state.ts';
+import type { AdoptMode } from '../settings/openmosix-config.ts';
+import { explainJob } from '../tools/why.ts';
+import { settleAdoptions } from './adoption/adopt.ts';
+import { startAdoptions } from './adoption/adoptions.ts';
+import { startBalancer } from './balancing/balancing.ts';
+import { parseCallTimes } from './balancing/nfs-waits.ts';
+import type { MachineSnapshot } from './balancing/local-node.ts';
+import { startCheckpoints } from './checkpoints/service.ts';
+import { holdersCgroupName } from './criu/job-resources.ts';
+import { startJobEngine } from './criu/engine.ts';
+import type { PassLocks } from './criu/lock-handover.ts';
+import { isForegroundStopped, treeStats } from './criu/processes.ts';
+import { rootsDirectory } from './criu/root.ts';
+import type { GuestEviction } from './guest-eviction.ts';
+import { jobMounts } from './home/caller.ts';
+import { adoptedDirectory, Deputies, deputiesDirectory } from './home/deputies.ts';
+import { trackJobs } from './home/job-tracker.ts';
+import { resumeRecoveredJobs } from './home/recovered-jobs.ts';
+import { openHome } from './home/home.ts';
+import { isGone, createLostJobDetector } from './home/lost-jobs.ts';
+import { writeNoJobsReason } from './home/no-jobs.ts';
+import type { HomeFacts } from './home/specification.ts';
+import type { HostedJob } from './job/hosted.ts';
+import { Hosting } from './job/hosting.ts';
+import type { ThisNode } from './job/this-node.ts';
+import { runPeriodically } from './job/this-node.ts';
+import type { RootOf } from './job/types.ts';
+import { ownVersions } from './job/versions.ts';
+import { hpcJob, toListedJob, toReportedJob } from './job-listing.ts';
+import { createMigrationSource } from './jobs-source.ts';
+import { HomeLocks, type HomeLocksOptions } from './locks/home-locks.ts';
+import { bootId, locksDirectory, serveLocks } from './locks/service.ts';
+import { moveJob } from './server-jobs.ts';
+import { serveJobRequests } from './server-requests.ts';
+import { createStreamAttacher } from './streams/streams.ts';
+
+/** Allows for a busy old machine loading CRIU over NFS. */
+const criuTimeoutMs = 300_000;
+
+/** Identical on all nodes of an image, so jobs read it from their current node rather than their home node. */
+const programsDirectory = '/usr';
+
+/** How long a stopping agent waits for adoptions, migrations and checkpoints. The next agent resolves slower ones. */
+const [migrationDrainMs, checkpointDrainMs] = [2000, 8000];
+/** Part of the 110 s that the unit allows for shutdown. */
+const lockReleaseTimeoutMs = 5000;
+/** Hidden from jobs. */
+const nodeLocalPaths = ['/hpc', '/run/farm-agent', '/run/credentials'];
+
+export interface MigrationOptions {
+  readonly self: { readonly id: number; readonly address: Ipv4 };
+  readonly incarnation: number;
+  readonly map: () => ClusterMap;
+  /** Returns the host names of nodes by their addresses. */
+  readonly names: () => ReadonlyMap<Ipv4, string>;
+  readonly keys: () => readonly [Buffer, ...Buffer[]];
+  readonly table: MemberTable;
+  readonly state: AgentState;
+  readonly sampler: Sampler;
+  readonly measures: () => Measures | undefined;
+  readonly link: Link;
+  readonly rootOf: RootOf;
+  readonly locate: HomeLocksOptions['locate'];
+  /** The farm's image that this node has booted; empty if it has none. */
+  readonly image: string;
+  /** The server that stores checkpoints. */
+  readonly server: string;
+  readonly homeLost: 'kill' | 'restart';
+  readonly adopt: AdoptMode;
+  readonly eviction: Pick<GuestEviction, 'flags' | 'isSeated'>;
+  /** Announces changed flags or guests to the cluster. */
+  readonly tell: () => void;
+  /** Sends the server a report soon. */
+  readonly report: () => void;
+  readonly refuse: (reason: string, from: string, detail: string) => void;
+  readonly log: Log;
+}
+
+export interface Migration {
+  readonly source: MigrationSource;
+  guests(): number;
+  /** Counts migratable guests whose home node is up, plus incoming jobs. */
+  movableGuests(): number;
+  /** Clears guests' cached blockers and backoff for a last attempt. */
+  reconsiderGuests(): void;
+  /** Silently kills jobs whose locks only an agent can release. They could not exit later, and would delay shutdown for minutes. */
+  killLockHolders(): Promise<void>;
+  hasJobs(): boolean;
+  reportedJobs(): readonly JobReported[];
+  /** Returns the homes of the jobs that run here. */
+  homes(): ReadonlySet<number>;
+  close(): Promise<void>;
+}
+
+/** Throws `FarmError` `migration.absent` without CRIU, or engine and link errors. mosrun also shows the error. */
+export async function startMigration(options: MigrationOptions): Promise<Migration> {
+  try {
+    return await start(options);
+  } catch (error) {
+    writeNoJobsReason(error);
+    throw error;
+  }
+}
+
+async function start(options: MigrationOptions): Promise<Migration> {
+  const { log, table, state, link, image, eviction } = options;
+  const self = options.self.id;
+  const shutdown = new AbortController();
+  const node = await thisNode(options, shutdown.signal);
+  const nodes = () => [...options.map().addresses].map(([id, address]) => ({ id, address, name: options.names().get(address) ?? address }));
+  const facts = (): HomeFacts => ({ home: self, hostname: hostname(), mounts: mountsOf(image), image });
+  const machine = () => machineOf(options);
+  const isOwn = (spec: JobSpec, mount: string): boolean => mount === mfsMountPoint || (mount === programsDirectory && image !== '' && spec.image === image);
+
+  const passLocks: PassLocks = async (to, handover) => void (await link.call(to, lockHandoverCall.name, stringifyBigInts(handover)));
+  const engine = await startJobEngine({ log, self, rootOf: options.rootOf, passLocks, isOwn });
+  const locks = new HomeLocks({ directory: locksDirectory, cgroup: join(engine.places.cgroups, holdersCgroupName), locate: options.locate, log });
+  serveLocks(node, { locks, boot: bootId(), isGone: (id, heardAt) => id !== self && isGone(node, id, heardAt) });
+  shutdown.signal.addEventListener('abort', () => locks.close());
+  const adopting = { engine, deputies: adoptedDirectory(), log };
+  await settleAdoptions(adopting);
+  const found = await engine.takeOver();
+  const home = openHome(node, join(dirname(deputiesDirectory), 'homes'));
+  const tracker = trackJobs(node, home.table);
+  const attach = createStreamAttacher({ link, log, isStopped: async (job) => isForegroundStopped(treeStats(job.pid)) });
+  const hosting = new Hosting(node, engine, attach, () => eviction.flags().block || eviction.flags().expel);
+  resumeRecoveredJobs(node, hosting, home.table, found);
+  const guests = (): number => hosting.guests().length;
+
+  const plain =
+    options.adopt === 'off'
+      ? undefined
+      : startAdoptions(node, { ...adopting, which: options.adopt, hosting, table: home.table, facts, free: () => machine().memory.free });
+  const balancer = startBalancer(node, hosting, {
+    incarnation: options.incarnation,
+    machine,
+    plain,
+    isSeated: eviction.isSeated,
+    views: () => viewsOf(table, node.now()),
+    callTimes: () => parseCallTimes(readFileSync('/proc/self/mountstats', 'latin1'), rootsDirectory),
+  });
+  const { place } = balancer;
+  const checkpoints = startCheckpoints(node, hosting, home, { server: options.server, homeLost: options.homeLost, place });
+  let deputies: Deputies;
+  try {
+    deputies = new Deputies(node, home, {
+      ...checkpoints,
+      directory: deputiesDirectory,
+      facts,
+      nodes,
+      place,
+      startHere: (spec, jobOptions) => hosting.start(spec, jobOptions),
+    });
+  } catch (error) {
+    shutdown.abort();
+    await Promise.all([balancer.close(), hosting.leave()]);
+    throw error;
+  }
+  const findLost = createLostJobDetector(node, { home, hosting, members: table, returns: checkpoints.returns, nodeLost: checkpoints.restoreOrphans });
+  const round = async (): Promise<void> => {
+    findLost();
+    tracker.recall();
+  };
+  runPeriodically(node, 1000, round, (reason) => log('error', 'move.round', { reason }));
+
+  let guestsBefore: number | undefined;
+  /** Announces guest count changes and clears `expel` at zero, including at startup. */
+  function countGuests(): void {
+    if (guests() === guestsBefore) return;
+    guestsBefore = guests();
+    const { flags } = state.get();
+    if (flags.expel && guestsBefore === 0) state.set({ flags: { ...flags, expel: false } });
+    options.tell();
+  }
+  hosting.onChange(countGuests);
+  countGuests();
+
+  const homeJobs = () => [...home.table.jobs.values()];
+  serveJobRequests({
+    link,
+    log,
+    checkpoint: checkpoints.make,
+    back: checkpoints.back,
+    adopt: checkpoints.adopt,
+    signal: (id, signal) => home.streamsOf(id).control({ signal }),
+    list: () => homeJobs().map(toListedJob),
+    move: (id, to) => moveJob(home.table, tracker, id, to).finally(options.report),
+    why(id) {
+      const job = hpcJob(home.table.get(id), self, tracker);
+      const flags = job.atHome ? state.get().flags : table.members.get(job.node)?.facts?.flags;
+      return explainJob(job, flags, (at) => nodes().find((each) => each.id === at)?.name ?? 'unknown');
+    },
+  });
+  const savable = () => hosting.guests().filter(({ job }) => ['alive', 'suspect'].includes(table.members.get(job.spec.home)?.state ?? ''));
+  const withTimeout = (timeoutMs: number, work: Promise<unknown>) => Promise.race([work, delay(timeoutMs, undefined, { ref: false })]);
+
+  log('info', 'migration.started', { criu: node.versions.criu, kernel: node.versions.kernel });
+  void checkCriu(log);
+  return {
+    source: createMigrationSource(self, { table: home.table, following: tracker, hosting, balancer, adoptions: plain }),
+    guests,
+    movableGuests: () => balancer.arriving() + savable().filter(({ obstacles: blockers }) => blockers.length === 0).length,
+    reconsiderGuests() {
+      for (const hosted of savable()) Object.assign(hosted, { obstacles: [], restUntil: 0 }); // blockers are rechecked before each offer
+    },
+    async killLockHolders() {
+      const end = async (hosted: HostedJob) => (await hosted.job.hasKeptLocks?.()) && hosting.discard(hosted);
+      const failed = (error: unknown) => log('warn', 'job.unended', { reason: errorMessage(error) });
+      await withTimeout(lockReleaseTimeoutMs, Promise.all(hosting.attached().map((hosted) => end(hosted).catch(failed))));
+    },
+    hasJobs: () => hosting.attached().length + balancer.arriving() > 0,
+    reportedJobs: () => homeJobs().slice(0, maxReportedJobs).map(toReportedJob),
+    homes: () => new Set(hosting.guests().map(({ job }) => job.spec.home)),
+    async close() {
+      shutdown.abort();
+      await Promise.all([withTimeout(migrationDrainMs, Promise.all([plain?.close(), balancer.close()])), withTimeout(checkpointDrainMs, checkpoints.idle())]);
+      deputies.stop();
+      await hosting.leave(); // first, so that local jobs stop sending to their deputies
+      await deputies.leave();
+    },
+  };
+}
+
+/** `ended` cancels all `after` timers and thus all periodic tasks. */
+async function thisNode({ self: { id: self }, link, log, table, image }: MigrationOptions, ended: AbortSignal): Promise<ThisNode> {
+  return {
+    self,
+    link,
+    log,
+    now: () => performance.now(),
+    member: (id) => table.members.get(id),
+    versions: await ownVersions(await criuVersion(), image),
+    whyJobsStay: whyRootIsHidden(parseMounts(readFileSync('/proc/self/mountinfo', 'latin1'))),
+    others: () => [...table.members.values()].filter(({ id, state }) => id !== self && state === 'alive').map(({ id }) => id),
+    after: (milliseconds, act) => void setTimeout(() => ended.aborted || act(), milliseconds).unref(),
+  };
+}
+
+function machineOf({ measures, state, sampler, eviction }: MigrationOptions): MachineSnapshot {
+  const { memory = { total: totalmem(), free: freemem() }, pressure } = measures() ?? {};
+  return { flags: eviction.flags(), cpus: sampler.cpus(), speed: state.get().speed?.value ?? 1, ...sampler.work(), memory, memoryPressure: pressure?.memory ?? 0 };
+}
+
+/** Returns the mounts of this node that a job sees. */
+function mountsOf(image: string): readonly string[] {
+  const mounts = jobMounts(readFileSync('/proc/self/mountinfo', 'utf8'), nodeLocalPaths);
+  return image === '' || mounts.includes(programsDirectory) ? mounts : [programsDirectory, ...mounts];
+}
+
+async function criuVersion(): Promise<string> {
+  try {
+    const output = await run('criu', ['--version'], { signal: AbortSignal.timeout(criuTimeoutMs) });
+    return /^Version: (\S+)/m.exec(output.toString())?.[1] ?? 'unknown';
+  } catch (error) {
+    throw new FarmError('migration.absent', `criu does not run on this node: ${errorMessage(error)}`, 'build the image with criu: packages: [criu]', error);
+  }
+}
+
+/** Warms up CRIU. Its first run is loaded over NFS, probes the kernel, loads modules and writes /run/criu.kdat. That takes 15 s on a busy node, and would otherwise prolong the first migration's freeze. */
+async function checkCriu(log: Log): Promise<void> {
+  try {
+    await run('criu', ['check'], { signal: AbortSignal.timeout(criuTimeoutMs) });
+  } catch (error) {
+    log('warn', 'migration.check', { reason: errorMessage(error) });
+  }
+}

@@ -1,0 +1,92 @@
+// Runs the mosctl commands that the server returns in report responses, and posts the results.
+import { execFile } from 'node:child_process';
+import { request } from 'node:http';
+import { dirname, join } from 'node:path';
+import { errorMessage, WireError } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { commandKey } from '../../cluster/key.ts';
+import { decodeCommands, encodeResults, type CtlCommand, type CtlCommandResult, resultsPath, type CommandCursor, acceptCommands } from '../../cluster/messages/server/ctl-commands.ts';
+
+/** Only `expel` can take this long, and remote callers do not wait for it. */
+const commandTimeoutMs = 30_000;
+const responseTimeoutMs = 3000;
+const killedStatus = 2;
+
+export interface CommandRunnerOptions {
+  readonly server: string;
+  readonly port: number;
+  readonly node: number;
+  /** Returns the incarnation used in this agent's reports. */
+  readonly incarnation: () => number;
+  /** Returns the farm's keys. Results are signed with the first key. */
+  readonly keys: () => readonly [Buffer, ...Buffer[]];
+  /** Directory on which /hpc is mounted. */
+  readonly hpc: string;
+  /** Path of the tools bundle. Default: next to the agent's. */
+  readonly tools?: string;
+  readonly log: Log;
+}
+
+/** Returns a handler for report responses. It never throws, and ignores responses without commands. */
+export function createCommandRunner(options: CommandRunnerOptions): (body: string) => void {
+  const { node, log } = options;
+  let taken: CommandCursor = { node, incarnation: options.incarnation(), last: 0 };
+  let working: Promise<void> = Promise.resolve();
+  return (body) => {
+    if (!/^[0-9a-f]{64} /.test(body)) return;
+    try {
+      const incarnation = options.incarnation();
+      if (incarnation !== taken.incarnation) taken = { node, incarnation, last: 0 };
+      const step = acceptCommands(taken, decodeCommands(body, options.keys().map(commandKey)));
+      ({ taken } = step);
+      if (step.fresh.length > 0) working = working.then(() => runCommands(step.fresh, incarnation, options));
+    } catch (error) {
+      if (!(error instanceof WireError)) throw error;
+      log('warn', 'order.refused', { code: error.code, reason: error.message });
+    }
+  };
+}
+
+async function runCommands(commands: readonly CtlCommand[], incarnation: number, options: CommandRunnerOptions): Promise<void> {
+  const { node, log } = options;
+  const results: CtlCommandResult[] = [];
+  for (const command of commands) {
+    const result = await mosctl(command, options);
+    log('info', 'order.done', { number: command.number, words: command.words.join(' '), status: result.status });
+    results.push(result);
+  }
+  const [key] = options.keys();
+  await post(options, encodeResults({ node, incarnation, results }, commandKey(key))).catch((error: unknown) =>
+    log('warn', 'order.untold', { reason: errorMessage(error) }),
+  );
+}
+
+function mosctl({ number, words }: CtlCommand, { hpc, tools = join(dirname(process.argv[1] ?? ''), 'farm-tools.mjs') }: CommandRunnerOptions): Promise<CtlCommandResult> {
+  return new Promise((resolve) => {
+    const env = { ...process.env, FARM_HPC: hpc };
+    const child = execFile(process.execPath, [...snapshotFlags(), tools, 'mosctl', ...words], { env, timeout: commandTimeoutMs }, (_error, out, errorText) => {
+      resolve({ number, status: child.exitCode ?? killedStatus, out, complaint: errorText });
+    });
+  });
+}
+
+/** Returns the flags that reuse this agent's startup snapshot, if any. */
+function snapshotFlags(): readonly string[] {
+  const at = process.execArgv.indexOf('--snapshot-blob');
+  return at < 0 ? [] : process.execArgv.slice(at, at + 2);
+}
+
+function post({ server, port }: CommandRunnerOptions, body: string): Promise<void> {
+  const headers = { 'content-type': 'text/plain', 'content-length': Buffer.byteLength(body) };
+  return new Promise((resolve, reject) => {
+    const signal = AbortSignal.timeout(responseTimeoutMs);
+    const call = request({ host: server, port, path: resultsPath, method: 'POST', headers, agent: false, signal }, (response) => {
+      response.resume();
+      response.on('error', reject);
+      if (response.statusCode === 200) resolve();
+      else reject(new Error(`the server answered ${response.statusCode}`));
+    });
+    call.on('error', reject);
+    call.end(body);
+  });
+}

@@ -1,0 +1,99 @@
+// Lists the shared paths before and after a backup, to detect concurrent changes and record file identities.
+import { closeSync, lstatSync, openSync, readdirSync } from 'node:fs';
+import { systemCode } from '../base/errors.ts';
+import { list } from '../base/fields.ts';
+import { readJournal } from '../base/journal/journal.ts';
+import { encodeEntry, writeAll } from '../base/journal/lines.ts';
+import { type Identity, identityOf } from '../tree/disk/object.ts';
+import type { Frozen } from './frozen-paths.ts';
+
+/** An object at its path below the top directory. Each character of the path is one byte. */
+export interface InventoryEntry {
+  readonly path: string;
+  readonly identity: Identity;
+  /** Time of the last change of content or attributes, in nanoseconds since the epoch; empty for directories, whose names are seen one by one. */
+  readonly changed: string;
+}
+
+const linesPerWrite = 1000;
+
+/** Yields all objects below `top`, sorted by `comparePaths`. What disappears meanwhile is left out. Frozen directories are read where they are frozen. */
+export function objectsBelow(top: string, frozen: readonly Frozen[] = []): Iterable<InventoryEntry> {
+  return objectsFrom({ top, from: 0, views: new Map(frozen.map(({ directory, view }) => [directory.slice(top.length), view])) }, '');
+}
+
+interface Place {
+  /** The server directory corresponding to the first `from` characters of the path. */
+  readonly top: string;
+  readonly from: number;
+  readonly views: ReadonlyMap<string, string>;
+}
+
+function* objectsFrom(above: Place, path: string): Iterable<InventoryEntry> {
+  const view = above.views.get(path);
+  const place = view === undefined ? above : { ...above, top: view, from: path.length };
+  const bytes = Buffer.concat([Buffer.from(place.top), Buffer.from(path.slice(place.from), 'latin1')]);
+  const stat = ifExists(() => lstatSync(bytes, { bigint: true }));
+  if (stat === undefined) return;
+  yield { path: path.slice(1), identity: identityOf(stat), changed: stat.isDirectory() ? '' : String(stat.ctimeNs) };
+  if (!stat.isDirectory()) return;
+  for (const name of ifExists(() => readdirSync(bytes, 'latin1'))?.sort() ?? []) yield* objectsFrom(place, `${path}/${name}`);
+}
+
+function ifExists<Result>(act: () => Result): Result | undefined {
+  try {
+    return act();
+  } catch (error) {
+    if (!['ENOENT', 'ENOTDIR'].includes(systemCode(error) ?? '')) throw error;
+    return undefined;
+  }
+}
+
+/** Compares paths so that a directory goes directly before what it contains. */
+function comparePaths(one: string, other: string): number {
+  const [first, second] = [one.replaceAll('/', '\0'), other.replaceAll('/', '\0')];
+  return first < second ? -1 : Number(first > second);
+}
+
+export function writeInventory(file: string, objects: Iterable<InventoryEntry>): void {
+  const fd = openSync(file, 'w', 0o600);
+  try {
+    let lines: string[] = [];
+    for (const { path, identity, changed } of objects) {
+      if (lines.push(encodeEntry([path, identity, changed])) < linesPerWrite) continue;
+      writeAll(fd, Buffer.from(lines.join('')));
+      lines = [];
+    }
+    writeAll(fd, Buffer.from(lines.join('')));
+  } finally {
+    closeSync(fd);
+  }
+}
+
+export function* readInventory(file: string): Iterable<InventoryEntry> {
+  for (const line of readJournal<unknown>(file)) {
+    const [path = '', identity = '', changed = ''] = list(new Map([['line', line]]), 'line', 3, String);
+    yield { path, identity, changed };
+  }
+}
+
+/**
+ * Compares two lists of the same directory. Yields the objects that were at the same path both times, and gives `changed` the paths of all others, and of
+ * files that were written in between.
+ */
+export function* compareInventories(before: Iterable<InventoryEntry>, after: Iterable<InventoryEntry>, changed: (path: string) => void): Iterable<InventoryEntry> {
+  const earlier = before[Symbol.iterator]();
+  let old = earlier.next();
+  for (const now of after) {
+    while (old.done !== true && comparePaths(old.value.path, now.path) < 0) {
+      changed(old.value.path);
+      old = earlier.next();
+    }
+    const was = old.done !== true && old.value.path === now.path ? old.value : undefined;
+    if (was === undefined || was.identity !== now.identity || was.changed !== now.changed) changed(now.path);
+    if (was === undefined) continue;
+    if (was.identity === now.identity) yield now;
+    old = earlier.next();
+  }
+  for (; old.done !== true; old = earlier.next()) changed(old.value.path);
+}

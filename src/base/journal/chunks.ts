@@ -1,0 +1,71 @@
+// Reads a journal in chunks of complete lines, since it may not fit in memory.
+import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { systemCode } from '../errors.ts';
+
+/** Bytes read and replayed per step. A longer line makes a longer chunk. */
+const chunkBytes = 1 << 14;
+/** Read size when searching backwards for the last newline. */
+const searchBytes = 1 << 16;
+
+const lineEnd = 0x0a;
+
+export interface JournalChunk {
+  readonly text: Buffer;
+  /** Number of the first line in `text`, from 1. */
+  readonly line: number;
+}
+
+/** Yields the lines present when reading starts, except a torn last line. A missing file is empty. Safe while another process appends. */
+export function* readJournalChunks(path: string): Iterable<JournalChunk> {
+  const fd = openIfExists(path);
+  if (fd === undefined) return;
+  try {
+    const size = intactSize(fd);
+    let line = 1;
+    let partialLine: Buffer[] = []; // continues in the next chunk
+    for (let at = 0; at < size; ) {
+      const buffer = Buffer.allocUnsafeSlow(Math.min(chunkBytes, size - at));
+      const read = buffer.subarray(0, readSync(fd, buffer, 0, buffer.length, at));
+      if (read.length === 0) return; // truncated concurrently
+      at += read.length;
+      const end = read.lastIndexOf(lineEnd) + 1;
+      if (end > 0) {
+        const text = Buffer.concat([...partialLine, read.subarray(0, end)]);
+        yield { text, line };
+        line += countLines(text);
+        partialLine = [];
+      }
+      if (end < read.length) partialLine.push(read.subarray(end));
+    }
+  } finally {
+    closeSync(fd);
+  }
+}
+
+function openIfExists(path: string): number | undefined {
+  try {
+    return openSync(path, 'r');
+  } catch (error) {
+    if (systemCode(error) !== 'ENOENT') throw error;
+    return undefined;
+  }
+}
+
+/** Returns the size of the file without a torn last line. Searches from the end, so that a torn line of any length takes no memory. */
+function intactSize(fd: number): number {
+  const { size } = fstatSync(fd);
+  const buffer = Buffer.allocUnsafeSlow(Math.min(searchBytes, size));
+  for (let end = size; end > 0; ) {
+    const from = Math.max(0, end - buffer.length);
+    const last = buffer.subarray(0, readSync(fd, buffer, 0, end - from, from)).lastIndexOf(lineEnd);
+    if (last >= 0) return from + last + 1;
+    end = from;
+  }
+  return 0;
+}
+
+function countLines(text: Buffer): number {
+  let lines = 0;
+  for (let at = text.indexOf(lineEnd); at >= 0; at = text.indexOf(lineEnd, at + 1)) lines += 1;
+  return lines;
+}

@@ -1,0 +1,278 @@
+// Keeps state across crashes, in an append-only file of JSON lines that is synced and compacted.
+
+import { close, closeSync, fdatasync, fstatSync, fsync, fsyncSync, ftruncateSync, open, openSync, renameSync, rmSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { promisify } from 'node:util';
+import { FarmError, errorMessage } from '../errors.ts';
+import { type DamageHandler, encodeEntry, encodeEntries, parse, replayAll, type ReplacementFile, slices, write, writeAll, writePending } from './lines.ts';
+import { readJournalChunks } from './chunks.ts';
+import { chownToDirectoryOwner } from '../owner.ts';
+import { runToCompletion, runCooperatively, type Steps } from '../steps.ts';
+
+const fdatasyncAsync = promisify(fdatasync);
+const fsyncAsync = promisify(fsync);
+const openAsync = promisify(open);
+const closeAsync = promisify(close);
+
+/** Each `append` is one write(2), so a crash leaves a prefix of the lines; a torn last line is truncated on open. `append` does not sync: `stable()` resolves when all earlier entries are on disk. After a failed sync, `stable()` rejects until `compact` replaces the file. */
+export class Journal<Entry> {
+  private readonly path: string;
+  private fd: number;
+  /** Bytes in the file. */
+  size: number;
+  private dirty = false;
+  private syncing: Promise<void> | undefined;
+  private queued: Promise<void> | undefined;
+  private closed = false;
+  /** Set after a failed sync. The kernel may have dropped the dirty pages, which a second fdatasync(2) would not report, so the file must be rewritten. */
+  private lost = false;
+  private compacting: Promise<boolean> | undefined;
+  private successor: ReplacementFile | undefined;
+  /** Resolves when the replacement file is in use. While set, `stable()` must wait and sync that file. */
+  private takeover: Promise<void> | undefined;
+  /** The directory entry may not be durable yet: the file was created or renamed, possibly by an earlier process. */
+  private needsDirectorySync = true;
+
+  private constructor(path: string, fd: number, size: number) {
+    this.path = path;
+    this.fd = fd;
+    this.size = size;
+  }
+
+  /** Opens or creates the file and replays its entries, oldest first. Throws `journal.damaged` unless a `damaged` handler is given; then damaged lines are skipped, including those `replay` rejects with that code. */
+  static open<Entry>(path: string, replay: (entry: Entry) => void, damaged?: DamageHandler): Journal<Entry> {
+    return runToCompletion(Journal.opening(path, replay, damaged));
+  }
+
+  /** Incremental version of `open`. */
+  static *opening<Entry>(path: string, replay: (entry: Entry) => void, damaged?: DamageHandler): Steps<Journal<Entry>> {
+    let intactBytes = 0;
+    for (const { text, line } of readJournalChunks(path)) {
+      replayAll(parse<Entry>(path, text, line, damaged), replay, damaged);
+      intactBytes += text.length;
+      yield;
+    }
+    const fd = openFile(path);
+    if (intactBytes < fstatSync(fd).size) ftruncateSync(fd, intactBytes);
+    return new Journal<Entry>(path, fd, intactBytes);
+  }
+
+  /** Returns false if the file was removed or replaced. */
+  isInPlace(): boolean {
+    return statSync(this.path, { throwIfNoEntry: false })?.ino === fstatSync(this.fd).ino;
+  }
+
+  /** True after a failed sync. Nothing is durable until the owner rewrites the file from memory. */
+  get isLost(): boolean {
+    return this.lost;
+  }
+
+  append(entry: Entry): void {
+    this.appendAll([entry]);
+  }
+
+  /** Appends all entries in one write(2). On error none is in the file, but a running `compactIncrementally` still includes them. */
+  appendAll(entries: readonly Entry[]): void {
+    const lines = entries.map(encodeEntry).join('');
+    this.successor?.later.push(lines);
+    const bytes = Buffer.from(lines);
+    try {
+      writeAll(this.fd, bytes);
+    } catch (error) {
+      ftruncateSync(this.fd, this.size); // a full disk leaves a partial line, which would corrupt the next one
+      throw error;
+    }
+    this.size += bytes.length;
+    this.dirty = true;
+  }
+
+  /** Settles when everything appended so far is on disk. Calls that come while a sync runs share the next one. */
+  stable(): Promise<void> {
+    const { takeover } = this;
+    if (takeover !== undefined) return takeover.then(() => this.stable());
+    if (this.lost && this.syncing === undefined)
+      return Promise.reject(new FarmError('journal.sync', `${this.path} has lost lines that could not be written to disk`, 'check the disk'));
+    if (!this.dirty && this.syncing === undefined) return Promise.resolve();
+    if (this.syncing === undefined) return this.sync();
+    this.queued ??= this.syncing.then(
+      () => this.sync(),
+      () => this.sync(),
+    );
+    return this.queued;
+  }
+
+  private sync(): Promise<void> {
+    this.queued = undefined;
+    if (this.closed) return Promise.resolve();
+    if (this.lost) return this.stable();
+    this.dirty = false;
+    this.syncing = this.syncNow(this.needsDirectorySync);
+    return this.syncing;
+  }
+
+  private async syncNow(needsDirectorySync: boolean): Promise<void> {
+    const { fd } = this;
+    try {
+      await fdatasyncAsync(fd);
+      if (needsDirectorySync) {
+        if (this.isInPlace()) await syncDirectoryAsync(dirname(this.path));
+        if (fd === this.fd) this.needsDirectorySync = false;
+      }
+    } catch (error) {
+      this.dirty = true; // later callers must not assume the data is on disk
+      if (fd === this.fd) this.lost = true;
+      throw new FarmError('journal.sync', `${this.path} could not be written to disk: ${errorMessage(error)}`, 'check the disk', error);
+    } finally {
+      this.syncing = undefined;
+    }
+  }
+
+  /** Synchronously replaces the file with `entries` (write, sync, rename). On error either the old file remains, or the new one is in use and `stable` syncs its directory entry. Cancels a running `compactIncrementally`. */
+  compact(entries: Iterable<Entry>): void {
+    this.stopCompacting();
+    const tempPath = `${this.path}.new`;
+    rmSync(tempPath, { force: true });
+    const fd = openFile(tempPath);
+    const successor: ReplacementFile = { fd, size: 0, later: [] };
+    try {
+      for (const slice of slices(encodeEntries(entries))) write(successor, slice);
+      fsyncSync(fd);
+      renameSync(tempPath, this.path);
+    } catch (error) {
+      closeSync(fd);
+      rmSync(tempPath, { force: true });
+      throw error;
+    }
+    this.switchToFile(fd, successor.size); // the old file is unlinked, so appends to it would be lost
+    try {
+      syncDirectory(dirname(this.path));
+    } catch (error) {
+      this.dirty = true;
+      this.needsDirectorySync = true;
+      throw error;
+    }
+  }
+
+  private switchToFile(fd: number, size: number): void {
+    const old = this.fd;
+    this.fd = fd;
+    this.size = size;
+    this.lost = false;
+    const release = () => close(old, () => {}); // ignore errors: the old file is obsolete
+    if (this.syncing === undefined) release();
+    else void this.syncing.then(release, release);
+  }
+
+  /** Like `compact`, but yields to the event loop between slices and delays `stable` only at the very end. `entries` is consumed lazily; concurrent appends follow it, even if it already includes them. The old file remains on error, or if `stopCompacting` cancels this (returns false). */
+  compactIncrementally(entries: Iterable<Entry>): Promise<boolean> {
+    this.compacting ??= this.replace(entries).finally(() => {
+      this.compacting = undefined;
+    });
+    return this.compacting;
+  }
+
+  /** Cancels `compactIncrementally`, whose file also contains entries for which `append` threw. */
+  stopCompacting(): void {
+    if (this.successor === undefined) return;
+    this.successor = undefined;
+    rmSync(`${this.path}.new`, { force: true });
+  }
+
+  private async replace(entries: Iterable<Entry>): Promise<boolean> {
+    const tempPath = `${this.path}.new`;
+    rmSync(tempPath, { force: true });
+    const successor: ReplacementFile = { fd: openFile(tempPath), size: 0, later: [] };
+    this.successor = successor;
+    let finishTakeover: () => void = () => {};
+    const turn = async (wait: Promise<unknown>) => {
+      await wait;
+      if (this.successor !== successor) throw new Error(`${tempPath} is not needed any more`);
+    };
+    const writeInTurns = (lines: Iterable<string>) => turn(runCooperatively(this.writing(successor, lines)));
+    try {
+      await writeInTurns(encodeEntries(entries));
+      await writeInTurns(successor.later.splice(0));
+      await writeInTurns(successor.later.splice(0)); // each pass leaves fewer lines for the last one, which cannot yield
+      await turn(fsyncAsync(successor.fd)); // sync the bulk before blocking `stable`
+      this.takeover = new Promise((resolve) => {
+        finishTakeover = resolve;
+      });
+      writePending(successor);
+      await turn(fsyncAsync(successor.fd)); // covers everything that was durable in the old file
+      writePending(successor);
+      renameSync(tempPath, this.path);
+      this.switchToFile(successor.fd, successor.size);
+      this.dirty = true;
+      this.needsDirectorySync = true;
+      return true;
+    } catch (error) {
+      closeSync(successor.fd);
+      if (this.successor !== successor) return false; // cancelled; the path may already be reused
+      rmSync(tempPath, { force: true });
+      throw error;
+    } finally {
+      this.successor = undefined;
+      this.takeover = undefined;
+      finishTakeover();
+    }
+  }
+
+  private *writing(successor: ReplacementFile, lines: Iterable<string>): Steps {
+    for (const slice of slices(lines)) {
+      if (this.successor !== successor) return;
+      write(successor, slice);
+      yield;
+    }
+  }
+
+  async close(): Promise<void> {
+    if (this.closed) return;
+    await this.compacting?.catch(() => {}); // reported to the caller of `compactIncrementally`
+    try {
+      await this.stable();
+    } catch (error) {
+      // Lines that failed to sync are still readable. Rewrite them, or the next process would append after a hole on disk.
+      if (this.isInPlace()) this.compact(readJournal<Entry>(this.path));
+      throw error;
+    } finally {
+      this.closed = true;
+      closeSync(this.fd);
+    }
+  }
+}
+
+/** Opens a file for appending. It is owned by the directory's owner, even if root creates it. */
+function openFile(path: string): number {
+  const fd = openSync(path, 'a', 0o600);
+  chownToDirectoryOwner(path, dirname(path));
+  return fd;
+}
+
+/** Replays a journal that another process may be writing, skipping damaged lines. */
+export function replayUndamaged<Entry>(path: string, replay: (entry: Entry) => void, damaged: DamageHandler): void {
+  for (const { text, line } of readJournalChunks(path)) replayAll(parse<Entry>(path, text, line, damaged), replay, damaged);
+}
+
+/** Reads every whole entry of a journal that another process may be writing; none if there is no such file. */
+export function* readJournal<Entry>(path: string): Iterable<Entry> {
+  for (const { text, line } of readJournalChunks(path)) yield* parse<Entry>(path, text, line);
+}
+
+/** Makes a rename or a new name in the directory `path` durable. */
+export function syncDirectory(path: string): void {
+  const fd = openSync(path, 'r');
+  try {
+    fsyncSync(fd);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+export async function syncDirectoryAsync(path: string): Promise<void> {
+  const fd = await openAsync(path, 'r');
+  try {
+    await fsyncAsync(fd);
+  } finally {
+    await closeAsync(fd);
+  }
+}

@@ -1,0 +1,93 @@
+// Reads and writes the lines of a journal: one JSON value each.
+import { writeSync } from 'node:fs';
+import { FarmError } from '../errors.ts';
+
+/** The file that will replace the journal, while it is being written. */
+export interface ReplacementFile {
+  readonly fd: number;
+  size: number;
+  /** Lines appended to the journal but not yet to this file. */
+  later: string[];
+}
+
+export function encodeEntry(entry: unknown): string {
+  return `${JSON.stringify(entry)}\n`;
+}
+
+export function* encodeEntries(entries: Iterable<unknown>): Iterable<string> {
+  for (const entry of entries) yield encodeEntry(entry);
+}
+
+/** Characters per write during compaction: about a millisecond of work. */
+const sliceLength = 1 << 15;
+
+/** Groups lines for writing. */
+export function* slices(lines: Iterable<string>): Iterable<readonly string[]> {
+  let slice: string[] = [];
+  let length = 0;
+  for (const line of lines) {
+    slice.push(line);
+    length += line.length;
+    if (length < sliceLength) continue;
+    yield slice;
+    slice = [];
+    length = 0;
+  }
+  if (slice.length > 0) yield slice;
+}
+
+export function write(successor: ReplacementFile, lines: readonly string[]): void {
+  const bytes = Buffer.from(lines.join(''));
+  writeAll(successor.fd, bytes);
+  successor.size += bytes.length;
+}
+
+export function writePending(successor: ReplacementFile): void {
+  write(successor, successor.later);
+  successor.later = [];
+}
+
+export function writeAll(fd: number, bytes: Buffer): void {
+  for (let done = 0; done < bytes.length; ) done += writeSync(fd, bytes, done);
+}
+
+/** Called for a damaged line. The line is skipped unless the handler throws. */
+export type DamageHandler = (error: FarmError) => void;
+
+function rethrow(error: FarmError): never {
+  throw error;
+}
+
+/** Parses complete lines, numbered from `first`. Passes `journal.damaged` errors to `damaged`. */
+export function* parse<Entry>(path: string, text: Buffer, first: number, damaged: DamageHandler = rethrow): Iterable<Entry> {
+  let at = 0;
+  for (let line = first; ; line++) {
+    const end = text.indexOf(0x0a, at);
+    if (end < 0) return;
+    const entry = parseEntry<Entry>(text.toString('utf8', at, end), `${path} line ${line}`);
+    if (entry instanceof FarmError) damaged(entry);
+    else yield entry;
+    at = end + 1;
+  }
+}
+
+function parseEntry<Entry>(text: string, place: string): Entry | FarmError {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    const hint = 'the disk or an editor damaged it; restore the file, or delete the line to lose that change only';
+    return new FarmError('journal.damaged', `${place} is not valid JSON`, hint, error);
+  }
+}
+
+/** Replays the entries, passing `journal.damaged` errors to `damaged`. */
+export function replayAll<Entry>(entries: Iterable<Entry>, replay: (entry: Entry) => void, damaged?: DamageHandler): void {
+  for (const entry of entries) {
+    try {
+      replay(entry);
+    } catch (error) {
+      if (damaged === undefined || !(error instanceof FarmError) || error.code !== 'journal.damaged') throw error;
+      damaged(error);
+    }
+  }
+}

@@ -1,0 +1,33 @@
+// Options, signal handling and hints shared by farm ssh and farm cp.
+import type { Command } from 'commander';
+import type { KnownHosts } from '../../farm/ssh/known-hosts.ts';
+import type { ExcludeOption } from '../node-sets.ts';
+import { numberArgument } from '../options.ts';
+
+export interface SshCommonOptions extends ExcludeOption {
+  readonly user: string;
+  readonly parallel: number;
+  readonly json?: boolean;
+}
+
+export function withSshOptions(command: Command): Command {
+  return command.option('-l, --user <name>', 'user to log in as', 'root').option('--parallel <number>', 'maximum number of concurrent connections', numberArgument(1, 1024), 32);
+}
+
+/** Runs `action` with a signal that aborts on SIGTERM, SIGINT or SIGHUP. */
+export async function withAbortOnSignal<Result>(action: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+  const stop = new AbortController();
+  const abort = (): void => stop.abort();
+  const signals = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
+  for (const signal of signals) process.once(signal, abort);
+  try {
+    return await action(stop.signal);
+  } finally {
+    for (const signal of signals) process.off(signal, abort);
+  }
+}
+
+export function unreachableHint(known: KnownHosts): string {
+  const keys = known.kind === 'unknown' ? `  ssh has to know the node's host key itself, because ${known.why}\n` : '';
+  return `  is the node up? farm status; does its image have openssh-server, and is your key in \`ssh_keys\` of farm.yaml?\n${keys}`;
+}

@@ -1,0 +1,20 @@
+// Interactive prompts. stdin must be a terminal.
+import { createInterface } from 'node:readline';
+
+/** Returns the line that is typed; an empty one after Ctrl-D. */
+export function promptLine(question: string, output: NodeJS.WriteStream): Promise<string> {
+  const lines = createInterface({ input: process.stdin, output });
+  return new Promise((resolve) => {
+    lines.once('close', () => resolve(''));
+    lines.once('SIGINT', () => process.kill(process.pid, 'SIGINT')); // readline intercepts Ctrl-C
+    lines.question(`${question} `, (answer) => {
+      resolve(answer.trim());
+      lines.close();
+    });
+  });
+}
+
+/** Returns true for `y` and `yes`. */
+export async function promptYesNo(question: string, output: NodeJS.WriteStream): Promise<boolean> {
+  return /^y(es)?$/i.test(await promptLine(`${question} [y/N]`, output));
+}

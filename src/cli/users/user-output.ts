@@ -1,0 +1,55 @@
+// Prints users as a table, as JSON or as password slips.
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import type { UserAccount } from '../../farm/config/accounts.ts';
+import { configFile } from '../../farm/config/directory.ts';
+import type { Farm } from '../../farm/config/farm.ts';
+import { unsharedProfiles } from '../../farm/users/home-findings.ts';
+import { printable, table } from '../text.ts';
+
+export const jsonOption = ['--json', 'output as JSON'] as const;
+
+/** Returns a user for `--json`, without the hash but with a newly generated password. */
+export function userJson({ name, uid, gid, fullName, home, shell, groups, password, locked, expires }: UserAccount, generated?: string): object {
+  return { name, uid, gid, fullName, home, shell, groups, locked, expires, hasPassword: password !== undefined, password: generated };
+}
+
+export function printJson(value: unknown): void {
+  console.log(JSON.stringify(value, undefined, 2));
+}
+
+export function usersNamed({ users }: Pick<Farm, 'users'>, names: readonly string[]): readonly UserAccount[] {
+  const byName = new Map(users.map((user) => [user.name, user]));
+  return [...new Set(names)].flatMap((name) => byName.get(name) ?? []);
+}
+
+export function userLines(users: readonly UserAccount[]): string {
+  return table(users.map(({ name, uid, fullName = '' }) => [name, `uid ${uid}`, printable(fullName)]));
+}
+
+const cutLine = `${'- '.repeat(20).trimEnd()}\n`;
+
+/** Prints a cut-out slip per generated password. Nothing else goes to stdout, so it can be piped to a printer. */
+export function printSlips(farm: Farm, generated: ReadonlyMap<string, string>): void {
+  if (generated.size === 0) return;
+  const slips = usersNamed(farm, [...generated.keys()]).map(
+    ({ name, fullName = name }) => `\n  ${printable(fullName)}\n  login:     ${name}\n  password:  ${generated.get(name)}\n\n`,
+  );
+  process.stdout.write(`${cutLine}${slips.join(cutLine)}${cutLine}`);
+  printNotice('passwords are shown only this once; for a lost one: farm user passwd NAME');
+}
+
+export function printNotice(text: string): void {
+  process.stderr.write(`${printable(text)}\n`);
+}
+
+/** Prints setup hints after a farm's first users or passwords are added. */
+export function printNextSteps(farm: Farm, changed: readonly UserAccount[]): void {
+  const path = join(farm.directory, configFile);
+  const hashed = (users: readonly UserAccount[]): number => users.filter(({ password }) => password !== undefined).length;
+  if (hashed(changed) > 0 && hashed(changed) === hashed(farm.users) && (statSync(path).mode & 0o004) !== 0) {
+    printNotice(`everybody on this server can read the hashes of the passwords: chmod o-r ${path}`);
+  }
+  if (changed.length < farm.users.length) return;
+  for (const profile of unsharedProfiles(farm)) printNotice(`for the same files on every node, write \`shared: [/home]\` in profile ${profile} of farm.yaml`);
+}

@@ -1,0 +1,74 @@
+// Job metadata for migrations and checkpoints: history, mosrun options, stream offsets, versions.
+
+import { nonNegative, flag, integer } from '../../base/fields.ts';
+import { maxNodeId } from '../map/map.ts';
+import { nodeId } from './job-spec.ts';
+import { inner, listOf, optional, objectSchema, textUpTo, integerIn, enumOf } from './schema.ts';
+
+export const readJobOptions = objectSchema({
+  /** mosrun -L, nomig, or the file `lock`: the balancer does not move the job. */
+  locked: flag,
+  /** mosrun -j: permitted nodes. Default: all. */
+  allowed: optional(listOf(maxNodeId, nodeId)),
+  /** mosrun -c, -i: CPU-bound or I/O-bound. */
+  hint: optional(enumOf(['cpu', 'io'])),
+  /** mosrun -n, -s, -f, -t, -d: thousandths of the statistics retained every `interval` seconds. */
+  decay: optional(inner({ keep: integerIn(0, 1000), interval: optional(integerIn(1, 3600)) })),
+  /** mosrun -A: minutes between checkpoints. Default: none. */
+  checkpoint: optional(integerIn(1)),
+});
+
+/** The user's mosrun options. */
+export type JobOptions = ReturnType<typeof readJobOptions>;
+
+export const defaultJobOptions: JobOptions = { locked: false };
+
+/** Covers five minutes of migrations every few seconds; older ones are irrelevant. */
+export const maxNodeHistory = 128;
+
+const version = textUpTo(200);
+/** CPU `flags` from /proc/cpuinfo, currently about 150. */
+const features = listOf(1000, version);
+
+export const readJobMetadata = objectSchema({
+  /** Migration count. */
+  moves: integer,
+  /** CPU time on all nodes, in milliseconds. */
+  used: nonNegative,
+  /** Demand in CPUs. */
+  cpu: nonNegative,
+  /** Bytes dirtied per second. */
+  dirtyRate: nonNegative,
+  /** Fraction of time spent in NFS calls to the home node. */
+  calls: optional(nonNegative),
+  /** The nodes that the job has left, and how many milliseconds ago. */
+  left: listOf(maxNodeHistory, inner({ node: nodeId, ago: nonNegative })),
+  wishes: inner(readJobOptions),
+  /** The home node has recalled the job. */
+  recalled: flag,
+  /** Milliseconds since the last checkpoint, or the job's start. */
+  checkpointed: optional(nonNegative),
+  /** CPU features the job may have detected. Default: those of its current node. */
+  features: optional(features),
+});
+
+export type JobMetadata = ReturnType<typeof readJobMetadata>;
+
+/** A new job counts as CPU-bound, so that a burst of starts is spread across nodes. */
+export function initialJobMetadata(jobOptions: JobOptions): JobMetadata {
+  return { moves: 0, used: 0, cpu: 1, dirtyRate: 0, left: [], wishes: jobOptions, recalled: false };
+}
+
+export const readPositions = objectSchema({ input: integer, inputEnded: flag, output: integer, errors: integer, control: optional(integer), events: optional(integer) });
+
+/** Bytes passed through each channel since the job started; 0 if absent. */
+export type StreamPositions = ReturnType<typeof readPositions>;
+
+/**
+ * `agent`: the number of the job protocol, not the agent's version. `kernel`: as `uname -r` prints it. `criu`: empty on a node without criu.
+ * `image`: the farm's image that the node has booted; empty if that is not known.
+ */
+export const readVersions = objectSchema({ agent: version, kernel: version, criu: version, image: version, features });
+
+/** What must match between the dumping and the restoring node. */
+export type Versions = ReturnType<typeof readVersions>;

@@ -1,0 +1,69 @@
+// Minimal JSON schemas built from field readers (base/fields.ts), giving both a validator and a type. The server uses zod, but the agent may have no dependencies (docs/decisions/dependencies.md).
+import { type Fields, fields, list, malformed, oneOf, optionalField, text, integer } from '../../base/fields.ts';
+
+/** Returns the value of a field. Throws `WireError` `objectSchema`. */
+export type FieldReader<Value> = (from: Fields, name: string) => Value;
+
+type Readers = Readonly<Record<string, FieldReader<unknown>>>;
+
+/** The parsed type. A field is optional if its reader may return undefined. */
+export type InferSchema<All extends Readers> = { readonly [Name in keyof All as undefined extends ReturnType<All[Name]> ? never : Name]: ReturnType<All[Name]> } & {
+  readonly [Name in keyof All as undefined extends ReturnType<All[Name]> ? Name : never]?: ReturnType<All[Name]>;
+};
+
+/** Returns a parser that drops unknown and undefined fields and throws `WireError` `objectSchema`. */
+export function objectSchema<All extends Readers>(readers: All): (value: unknown) => InferSchema<All> {
+  return (value) => {
+    const from = fields(value, 'a value');
+    const entries = Object.entries(readers).map(([name, read]) => [name, read(from, name)]);
+    return Object.fromEntries(entries.filter(([, read]) => read !== undefined));
+  };
+}
+
+/** Reads a nested object, given its parser or field readers. */
+export function inner<Value>(read: (value: unknown) => Value): FieldReader<Value>;
+export function inner<All extends Readers>(readers: All): FieldReader<InferSchema<All>>;
+export function inner(how: ((value: unknown) => unknown) | Readers): FieldReader<unknown> {
+  const read = typeof how === 'function' ? how : objectSchema(how);
+  return (from, name) => {
+    fields(from.get(name), name); // the error names the field
+    return read(from.get(name));
+  };
+}
+
+/** Reads a field that may be absent or null. */
+export function optional<Value>(read: FieldReader<Value>): FieldReader<Value | undefined> {
+  return (from, name) => optionalField(from, name, read);
+}
+
+export function withDefault<Value>(read: FieldReader<Value>, fallback: NoInfer<Value>): FieldReader<Value> {
+  return (from, name) => optionalField(from, name, read) ?? fallback;
+}
+
+export function integerIn(min: number, max?: number): FieldReader<number> {
+  return (from, name) => integer(from, name, min, max);
+}
+
+export function textUpTo(characters: number): FieldReader<string> {
+  return (from, name) => text(from, name, characters);
+}
+
+export function enumOf<const Word extends string>(values: readonly Word[]): FieldReader<Word> {
+  return (from, name) => oneOf(from, name, values);
+}
+
+export function listOf<Item>(max: number, read: FieldReader<Item>): FieldReader<readonly Item[]> {
+  return (from, name) => list(from, name, max, (item) => read(new Map([[name, item]]), name));
+}
+
+/** Adds a predicate to a reader, failing with `message`. */
+export function refined<Value>(read: FieldReader<Value>, isValid: (value: Value) => boolean, message: string): FieldReader<Value> {
+  return (from, name) => {
+    const value = read(from, name);
+    if (isValid(value)) return value;
+    throw malformed(name, message);
+  };
+}
+
+/** Passes a field through unvalidated. */
+export const anything: FieldReader<unknown> = (from, name) => from.get(name);

@@ -1,0 +1,131 @@
+// `farm ctl` commands and their results, both signed with the farm key. Commands travel in the response to a node's report; results return by POST. Each command carries the node id, agent incarnation and an increasing number that is accepted once, which prevents replays without synchronized clocks.
+import { createHmac, timingSafeEqual } from 'node:crypto';
+import { WireError } from '../../../base/errors.ts';
+import { fields, list, malformed, readJson, text, texts, integer } from '../../../base/fields.ts';
+import { maxNodeId } from '../../map/map.ts';
+
+/** HTTP endpoint for results. */
+export const resultsPath = '/agent/results';
+
+/** Per response; ample for sixteen commands. */
+export const maxCommandsBytes = 64 * 1024;
+/** Per POST: sixteen results with full stdout and stderr. */
+const maxResultsBytes = 512 * 1024;
+
+const maxCommands = 16;
+const maxArgs = 8;
+/** More than a screenful of usage text. */
+const maxOutputLength = 8 * 1024;
+
+export interface CtlCommand {
+  /** The node's id. */
+  readonly node: number;
+  /** The target agent's incarnation, from its reports. */
+  readonly incarnation: number;
+  /** Strictly increasing within an incarnation. */
+  readonly number: number;
+  /** Arguments of mosctl: printable, at least one. */
+  readonly words: readonly string[];
+}
+
+export interface CtlCommandResult {
+  readonly number: number;
+  /** The exit status. */
+  readonly status: number;
+  readonly out: string;
+  readonly complaint: string;
+}
+
+/** A subcommand, id, address, name or number. */
+const argPattern = /^[\w.:+-]{1,64}$/;
+
+/** Returns an error message, or undefined if valid. */
+export function validateCtlArgs(words: readonly string[]): string | undefined {
+  if (words.length === 0) return 'no command given';
+  if (words.length > maxArgs) return `more than ${maxArgs} arguments`;
+  const bad = words.find((word) => !argPattern.test(word));
+  return bad === undefined ? undefined : `"${bad.replace(/[^\x20-\x7e]/g, '?').slice(0, 60)}" is not a valid mosctl argument`;
+}
+
+/** Returns the response body for a report. */
+export function encodeCommands(commands: readonly CtlCommand[], key: Buffer): string {
+  return signJson('orders', commands.slice(0, maxCommands), key);
+}
+
+/** `keys`: the farm's keys that are accepted. Throws `WireError` `order.signature` or `order.shape`. */
+export function decodeCommands(signedText: string, keys: readonly Buffer[]): readonly CtlCommand[] {
+  if (signedText.length > maxCommandsBytes) throw new WireError('order.shape', 0, `${signedText.length} characters of commands`);
+  return readJson(verifySigned('orders', signedText, keys), (value) => list(new Map([['orders', value]]), 'orders', maxCommands, readCommand), 'order.shape');
+}
+
+function readCommand(value: unknown): CtlCommand {
+  const from = fields(value, 'a command');
+  const words = texts(from, 'words', maxArgs);
+  const problem = validateCtlArgs(words);
+  if (problem !== undefined) throw malformed('words', problem);
+  return { node: integer(from, 'node', 1, maxNodeId), incarnation: integer(from, 'incarnation'), number: integer(from, 'number', 1), words };
+}
+
+export interface Results {
+  readonly node: number;
+  readonly incarnation: number;
+  readonly results: readonly CtlCommandResult[];
+}
+
+export function encodeResults({ node, incarnation, results }: Results, key: Buffer): string {
+  const cut = results.slice(0, maxCommands).map((result) => ({ ...result, out: result.out.slice(0, maxOutputLength), complaint: result.complaint.slice(0, maxOutputLength) }));
+  return signJson(`results of ${node} ${incarnation}`, cut, key);
+}
+
+/** Throws `WireError` `order.signature` or `order.shape`. The results of another node have another signature. */
+export function decodeResults(signedText: string, node: number, incarnation: number, keys: readonly Buffer[]): readonly CtlCommandResult[] {
+  if (signedText.length > maxResultsBytes) throw new WireError('order.shape', 0, `${signedText.length} characters of results`);
+  const json = verifySigned(`results of ${node} ${incarnation}`, signedText, keys);
+  return readJson(json, (value) => list(new Map([['results', value]]), 'results', maxCommands, readResult), 'order.shape');
+}
+
+/** Throws `WireError` `shape`. */
+export function readResult(value: unknown): CtlCommandResult {
+  const from = fields(value, 'a result');
+  // Replace control characters, since this goes to a terminal.
+  const plain = (name: string) => text(from, name, maxOutputLength).replace(/[^\x20-\x7e\n\t]/g, '?');
+  return { number: integer(from, 'number', 1), status: integer(from, 'status', 0, 255), out: plain('out'), complaint: plain('complaint') };
+}
+
+/** `last` is the highest command number accepted, initially 0. */
+export interface CommandCursor {
+  readonly node: number;
+  readonly incarnation: number;
+  readonly last: number;
+}
+
+/** Returns the new commands for this agent in ascending order, and the updated cursor. */
+export function acceptCommands(taken: CommandCursor, commands: readonly CtlCommand[]): { readonly fresh: readonly CtlCommand[]; readonly taken: CommandCursor } {
+  const fresh: CtlCommand[] = [];
+  let { last } = taken;
+  for (const command of [...commands].sort((a, b) => a.number - b.number)) {
+    if (command.node !== taken.node || command.incarnation !== taken.incarnation || command.number <= last) continue;
+    fresh.push(command);
+    last = command.number;
+  }
+  return { fresh, taken: { ...taken, last } };
+}
+
+/** `purpose` is signed too, so commands cannot pass as results. */
+function signJson(purpose: string, value: unknown, key: Buffer): string {
+  const json = JSON.stringify(value);
+  return `${signature(purpose, json, key).toString('hex')} ${json}`;
+}
+
+/** Returns the text that was signed. */
+function verifySigned(purpose: string, signedText: string, keys: readonly Buffer[]): string {
+  const [, hex = '', json = ''] = /^([0-9a-f]{64}) ([\s\S]*)$/.exec(signedText) ?? [];
+  const given = Buffer.from(hex, 'hex');
+  const isValid = given.length === 32 && keys.some((key) => timingSafeEqual(signature(purpose, json, key), given));
+  if (!isValid) throw new WireError('order.signature', 0, 'not signed with the key of this farm');
+  return json;
+}
+
+function signature(purpose: string, json: string, key: Buffer): Buffer {
+  return createHmac('sha256', key).update(`${purpose}\0${json}`).digest();
+}

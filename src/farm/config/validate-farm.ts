@@ -1,0 +1,137 @@
+// Validates parsed farm.yaml data and builds a Farm with defaults applied.
+
+import { resolve } from 'node:path';
+import { networkAddress } from '../../base/addresses.ts';
+import { type ValidationIssue, toValidationIssues, describeZodIssue } from '../../base/validation-errors.ts';
+import type { Checked } from '../../base/yaml-file.ts';
+import { accountsOf } from './accounts.ts';
+import { ownCertificate } from './directory.ts';
+import { type Farm, type Network, type Node, type Profile, serverName, type UnknownPolicy } from './farm.ts';
+import { farmPolicyErrors, linkErrors, networkErrors, nodeValidator, noProfile, overlapErrors, policyProfileErrors } from './consistency.ts';
+import { profileFor, resolveProfiles } from './inherit.ts';
+import { networkFinder } from './registry.ts';
+import { type FarmConfig, farmSchema, identityOf, keysAt, type NetworkConfig, type NodeConfig, type UnknownPolicyConfig } from './schema.ts';
+import { sharedPathErrors } from './shared.ts';
+import { varsLayers } from './vars.ts';
+
+/** By default, unknown machines are registered only during initial setup. */
+const registerDefaults = { limit: 32, windowSeconds: 1800 };
+
+/** Checks the plain `value` of a farm.yaml in `directory`. `plain` has the nodes that were read without YAML, which `value` lacks. */
+export function validateFarm(value: unknown, directory: string, plain: ReadonlyMap<string, NodeConfig> = new Map()): Checked<Farm> {
+  const parsed = farmSchema.safeParse(value, { error: describeZodIssue });
+  if (!parsed.success) return { complaints: toValidationIssues(parsed.error.issues, keysAt) };
+  const { data } = parsed;
+  const unreachable = linkErrors(data.networks);
+  if (unreachable.length > 0) return { complaints: unreachable };
+  const errors: ValidationIssue[] = [];
+  const { profiles, complaints: orphans } = resolveProfiles(data.profiles);
+  if (orphans.length > 0) return { complaints: orphans };
+  const profileNames = profiles.map(({ name }) => name);
+  for (const [path, unknown] of policies(data)) errors.push(...policyProfileErrors(path, unknown, profileNames));
+  errors.push(...sharedPathErrors(data.profiles));
+  const { users, groups, complaints: accountErrors } = accountsOf(data.users, data.groups);
+  errors.push(...accountErrors);
+  if (errors.length > 0) return { complaints: errors };
+  const unknown = policyOf('', data.unknown, profiles);
+  const networks = Object.entries(data.networks).map(([name, network]) => networkOf(name, network, data, unknown, profiles));
+  for (const network of networks) errors.push(...networkErrors(network, textOf(data.networks, network.name)));
+  errors.push(...overlapErrors(networks), ...farmPolicyErrors(data, networks));
+  if (data.tls?.port === data.http_port) errors.push({ path: ['tls', 'port'], message: `${data.http_port} is \`http_port\` already` });
+  const nodes = nodesOf(data, plain, networks, profiles, errors);
+  if (errors.length > 0) return { complaints: errors };
+  const { tls, upload } = data;
+  const pemPath = (given: string | undefined): string => (given === undefined ? ownCertificate(directory) : resolve(directory, given));
+  return {
+    data: {
+      directory,
+      name: data.name,
+      domain: data.domain,
+      httpPort: data.http_port,
+      tls: tls === undefined ? undefined : { certificate: pemPath(tls.certificate), key: pemPath(tls.key), port: tls.port },
+      pageGroup: data.page?.group,
+      tftp: { singlePort: data.tftp.single_port, largestBlock: data.tftp.largest_block },
+      nfs: { processes: data.nfs.processes },
+      upload: upload === undefined ? undefined : { limitBytes: upload.limit, replace: upload.replace },
+      backup: { ...data.backup, passwordFile: resolve(directory, data.backup.passwordFile) },
+      batch: data.batch,
+      reserve: data.reserve,
+      sshKeys: data.ssh_keys,
+      users,
+      userQuota: data.user_quota,
+      groups,
+      usersFromServer: data.users_from_server,
+      leaseSeconds: data.lease_time,
+      unknown,
+      options: data.options,
+      vars: data.vars ?? {},
+      networks,
+      profiles,
+      nodes,
+    },
+  };
+}
+
+function textOf(networks: FarmConfig['networks'], name: string): NetworkConfig {
+  const text = networks[name];
+  if (text === undefined) throw new Error(`network ${name} was not read`);
+  return text;
+}
+
+function policies({ unknown, networks }: FarmConfig): readonly (readonly [readonly string[], UnknownPolicyConfig | undefined])[] {
+  return [[['unknown'], unknown], ...Object.entries(networks).map(([name, network]) => [['networks', name, 'unknown'], network.unknown] as const)];
+}
+
+function networkOf(name: string, text: NetworkConfig, farm: FarmConfig, unknown: UnknownPolicy, profiles: readonly Profile[]): Network {
+  const via = text.via === undefined ? undefined : textOf(farm.networks, text.via);
+  const nic = via?.interface ?? text.interface;
+  if (nic === undefined) throw new Error(`network ${name} has no link`);
+  return {
+    name,
+    link: text.via === undefined ? { kind: 'direct', interface: nic } : { kind: 'relayed', via: text.via, interface: nic },
+    server: (via ?? text).address.address,
+    subnet: { address: networkAddress(text.address), prefix: text.address.prefix },
+    range: text.range,
+    dynamic: text.dynamic,
+    router: text.router,
+    nameServers: text.name_servers,
+    dhcp: text.dhcp,
+    leaseSeconds: text.lease_time ?? farm.lease_time,
+    unknown: text.unknown === undefined ? unknown : policyOf(name, text.unknown, profiles),
+    options: text.options,
+  };
+}
+
+function policyOf(scope: string, text: UnknownPolicyConfig, profiles: readonly Profile[]): UnknownPolicy {
+  if (text.policy !== 'register') return { kind: text.policy };
+  const profile = profiles.find(({ name }) => name === (text.profile ?? 'default'));
+  if (profile === undefined) throw new Error(`profile ${text.profile} was not checked`);
+  return { kind: 'register', limit: text.limit ?? registerDefaults.limit, windowSeconds: text.window ?? registerDefaults.windowSeconds, profile, scope };
+}
+
+/** Builds the nodes, sorted by id, and collects their validation errors. */
+function nodesOf(
+  farm: FarmConfig,
+  plain: ReadonlyMap<string, NodeConfig>,
+  networks: readonly Network[],
+  profiles: readonly Profile[],
+  errors: ValidationIssue[],
+): readonly Node[] {
+  const findNetwork = networkFinder(networks);
+  const byName = new Map(profiles.map((profile) => [profile.name, profile]));
+  const validateNode = nodeValidator(serverName(farm));
+  const varsOf = varsLayers(farm);
+  const nodes: Node[] = [];
+  for (const [name, text] of [...Object.entries(farm.nodes), ...plain]) {
+    const network = findNetwork(text.ip);
+    const profile = byName.get(text.profile);
+    errors.push(...validateNode(name, text, network));
+    if (profile === undefined) errors.push({ path: ['nodes', name, 'profile'], message: noProfile(text.profile, [...byName.keys()]) });
+    if (network === undefined || profile === undefined) continue;
+    const { id, ip, options } = text;
+    const tags = text.tags.length === 0 ? profile.tags : [...new Set([...text.tags, ...profile.tags])];
+    const vars = varsOf(name, text.vars, profile, tags);
+    nodes.push({ name, id, ...identityOf(text), address: ip, network, profile: profileFor(name, text, profile, farm.profiles), tags, vars, options });
+  }
+  return nodes.sort((a, b) => a.id - b.id);
+}

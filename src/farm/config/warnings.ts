@@ -1,0 +1,71 @@
+// Warns about valid farm.yaml values with surprising effects.
+import { FarmError } from '../../base/errors.ts';
+import { type BootPlan, isIpxeSyntax, kernelCommandLine } from '../../boot/plan.ts';
+import type { Farm, Node } from './farm.ts';
+
+/** The selector for all nodes. */
+export const everyNode = 'all';
+
+export interface ConfigWarning {
+  readonly says: string;
+  readonly remedy: string;
+}
+
+/** Returns the reason why no new node can have this name, or undefined. A farm of an earlier version may have such a node. */
+export function ambiguousName(name: string): string | undefined {
+  return name.toLowerCase() === everyNode ? `${name} is the word for all nodes in every command: choose another name` : undefined;
+}
+
+export function configWarnings(farm: Pick<Farm, 'nodes' | 'httpPort'>): readonly ConfigWarning[] {
+  return [...nameWarnings(farm), ...commandLineWarnings(farm), ...ipxeWarnings(farm)];
+}
+
+/** Finds the first node with kernel arguments that iPXE's script leaves out. */
+function ipxeWarnings({ nodes }: Pick<Farm, 'nodes'>): readonly ConfigWarning[] {
+  const node = nodes.find(({ profile }) => profile.kernelArgs.some(isIpxeSyntax));
+  if (node === undefined) return [];
+  const args = node.profile.kernelArgs.filter(isIpxeSyntax).map((word) => `"${word}"`);
+  return [
+    {
+      says: `kernel_args of node ${node.name}: iPXE cannot pass ${args.join(', ')} to the kernel, and boots with the other words`,
+      remedy: 'remove such words from kernel_args; a comment belongs behind the list',
+    },
+  ];
+}
+
+/** Shorter arguments fit into every command line. */
+const safeArgsLength = 1000;
+
+/** Finds the first node whose kernel arguments are too long together with the farm's own. */
+function commandLineWarnings({ nodes, httpPort }: Pick<Farm, 'nodes' | 'httpPort'>): readonly ConfigWarning[] {
+  for (const node of nodes) {
+    if (node.profile.kernelArgs.length === 0 || node.profile.kernelArgs.join(' ').length < safeArgsLength) continue;
+    try {
+      kernelCommandLine(planOf(node, httpPort));
+    } catch (error) {
+      if (!(error instanceof FarmError)) throw error;
+      return [{ says: `node ${node.name} cannot boot: ${error.message}`, remedy: error.hint ?? '' }];
+    }
+  }
+  return [];
+}
+
+function planOf({ name, mac, address, network, profile }: Node, httpPort: number): BootPlan {
+  const image = { name: profile.image, version: '0'.repeat(12) };
+  const root = profile.root === 'nfs' ? ({ kind: 'nfs' } as const) : ({ kind: 'ram', file: 'root.squashfs', sha256: '0'.repeat(64), bytes: 1e9 } as const);
+  const { kernelArgs, loader, boot: action } = profile;
+  return { node: name, mac, address, server: network.server, httpPort, image, kernelArgs, root, loader, action };
+}
+
+function nameWarnings({ nodes }: Pick<Farm, 'nodes'>): readonly ConfigWarning[] {
+  const node = nodes.find(({ name }) => ambiguousName(name) !== undefined);
+  if (node === undefined) return [];
+  // Node names are case-insensitive, but the selector is lowercase only.
+  const alone = node.name === everyNode ? everyNode.toUpperCase() : node.name;
+  return [
+    {
+      says: `a node is called ${node.name}, and commands take ${everyNode} for every node`,
+      remedy: `give it another name: farm node rename ${alone} NAME (${alone} in these letters is that node alone)`,
+    },
+  ];
+}

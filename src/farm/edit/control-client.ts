@@ -1,0 +1,66 @@
+// Sends HTTP requests to the running `farm serve` over state/control.sock.
+import { once } from 'node:events';
+import { request } from 'node:http';
+import { connect } from 'node:net';
+import { FarmError, systemCode, WireError } from '../../base/errors.ts';
+import { readJson, readKeepingUnknown } from '../../base/fields.ts';
+import { controlSocket, stateDirectory } from '../config/directory.ts';
+
+/** Hint for permission errors in `state/`. */
+export const runAsServerHint = 'run it as root, or as the user that runs farm serve';
+
+export interface ControlResponse {
+  readonly status: number;
+  readonly text: string;
+}
+
+/** Sends a GET, or a POST of `body`. Returns undefined if no server runs. Throws `FarmError` `serve.silent`, `serve.denied`. */
+export async function callServer(farm: string, path: string, timeoutMs: number, body?: string): Promise<ControlResponse | undefined> {
+  const pending = new Promise<ControlResponse>((resolve, reject) => {
+    const method = body === undefined ? 'GET' : 'POST';
+    const outgoing = request({ socketPath: controlSocket(farm), path, method, timeout: timeoutMs }, (response) => {
+      const chunks: Buffer[] = [];
+      response.on('data', (chunk: Buffer) => chunks.push(chunk));
+      response.on('error', reject);
+      response.on('end', () => resolve({ status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() }));
+    });
+    const silent = new FarmError('serve.silent', 'farm serve runs, but does not answer', 'was it stopped with Ctrl-Z? resume it with fg, or restart it');
+    outgoing.on('timeout', () => outgoing.destroy(silent));
+    outgoing.on('error', reject);
+    outgoing.end(body);
+  });
+  return pending.catch((error: unknown) => rethrowUnlessAbsent(farm, error));
+}
+
+/** Parses a JSON response, preserving unknown fields. Throws `FarmError` `serve.answer` if malformed. */
+export function parseControlResponse<Value>({ text }: ControlResponse, read: (value: unknown) => Value): Value {
+  try {
+    return readJson(text, (value) => readKeepingUnknown(value, read));
+  } catch (error) {
+    if (!(error instanceof WireError)) throw error;
+    const hint = 'it may be of another version: restart farm serve';
+    throw new FarmError('serve.answer', `the running farm serve gave an answer that this command cannot read (${error.message})`, hint, error);
+  }
+}
+
+/** Returns true if a server runs, even if it is stopped or busy. Throws `FarmError` `serve.denied`. */
+export async function isServed(farm: string): Promise<boolean> {
+  const socket = connect(controlSocket(farm));
+  try {
+    await once(socket, 'connect');
+    return true;
+  } catch (error) {
+    rethrowUnlessAbsent(farm, error);
+    return false;
+  } finally {
+    socket.destroy();
+  }
+}
+
+/** Ignores errors that mean no server runs, including a stale socket (ECONNREFUSED) and an overlong path (EINVAL). */
+function rethrowUnlessAbsent(farm: string, error: unknown): undefined {
+  const code = systemCode(error);
+  if (code === 'ECONNREFUSED' || code === 'ENOENT' || code === 'EINVAL') return undefined;
+  if (code !== 'EACCES') throw error;
+  throw new FarmError('serve.denied', `this user may not ask farm serve: ${stateDirectory(farm)} belongs to another`, runAsServerHint, error);
+}

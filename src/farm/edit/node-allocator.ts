@@ -1,0 +1,147 @@
+// Tracks used names, ids, addresses and identifiers, and allocates free ones.
+import { existsSync } from 'node:fs';
+import { type Ipv4, ipv4FromNumber, ipv4Number, looksReserved } from '../../base/addresses.ts';
+import { FarmError } from '../../base/errors.ts';
+import { privateDirectory } from '../config/directory.ts';
+import type { NodeIdentity } from '../config/farm.ts';
+import { type Farm, identityText, type Network } from '../config/farm.ts';
+import { nodeAddressProblem, identitiesOf } from '../config/consistency.ts';
+import { networkFinder } from '../config/registry.ts';
+import { idMax } from '../config/schema.ts';
+import type { NodeChange } from './nodes-text.ts';
+
+/** A machine to add. Needs at least one identifier; missing name, address and id are allocated. */
+export interface NewNode extends NodeIdentity {
+  /** File and line of the machine in a list, such as hosts.csv:3, for messages. */
+  readonly place?: string | undefined;
+  readonly name?: string | undefined;
+  readonly address?: Ipv4 | undefined;
+  readonly id?: number | undefined;
+  readonly profile?: string | undefined;
+  readonly tags?: readonly string[] | undefined;
+  /** Further keys of the node in farm.yaml, with their values. */
+  readonly extra?: NodeChange;
+  /** Name of the network to take an address from. Without it the first network with a free address is taken. */
+  readonly network?: string | undefined;
+}
+
+/** Detects files left by a removed node, which another machine must not inherit by accident. */
+export function hasPrivateTree(directory: string, name: string): boolean {
+  return existsSync(privateDirectory(directory, name));
+}
+
+export class NodeAllocator {
+  private readonly farm: Farm;
+  private readonly findNetwork: (address: Ipv4) => Network | undefined;
+  private readonly holders = new Map<string, NewNode>();
+  /** Searches resume at the last allocation; nothing below it is free. */
+  private lastId = 0;
+  private lastNumber = 0;
+  private readonly lastAddress = new Map<Network, number>();
+
+  constructor(farm: Farm) {
+    this.farm = farm;
+    this.findNetwork = networkFinder(farm.networks);
+    for (const node of farm.nodes) this.add({ ...node, profile: undefined, network: undefined });
+  }
+
+  /** Reserves a machine's values. */
+  add(machine: NewNode): void {
+    for (const { word } of claimsOf(machine)) this.holders.set(word, machine);
+  }
+
+  /** Returns one error per conflicting node, plus any address error. */
+  conflicts(machine: NewNode): readonly FarmError[] {
+    const held = new Map<NewNode, FarmError>();
+    for (const { word, text } of claimsOf(machine)) {
+      const holder = this.holders.get(word);
+      if (holder !== undefined && !held.has(holder)) held.set(holder, duplicateError(text, holder));
+    }
+    const misplaced = machine.address === undefined ? undefined : this.addressError(machine.address, machine.network);
+    return [...held.values(), ...(misplaced === undefined ? [] : [misplaced])];
+  }
+
+  private addressError(address: Ipv4, network: string | undefined): FarmError | undefined {
+    const found = this.findNetwork(address);
+    if (found === undefined) {
+      const all = this.farm.networks.map((each) => `${each.name} ${each.subnet.address}/${each.subnet.prefix}`).join(', ');
+      return new FarmError('node.address', `${address} is in none of the farm's networks`, `networks: ${all}`);
+    }
+    if (network !== undefined && found.name !== network) {
+      return new FarmError('node.address', `${address} is in network ${found.name}, not in ${network}`, 'leave one of them out');
+    }
+    const why = nodeAddressProblem(found, address);
+    if (why === undefined) return undefined;
+    const { range } = found;
+    return new FarmError('node.address', `${address} ${why}`, range === undefined ? 'choose another' : `choose one of ${range.first}-${range.last}`);
+  }
+
+  nextFreeId(): number {
+    do this.lastId++;
+    while (this.holders.has(`id ${this.lastId}`));
+    if (this.lastId > idMax) throw new FarmError('node.full', `all ${idMax} node ids are taken`, 'remove a node that no longer exists');
+    return this.lastId;
+  }
+
+  /** Returns `n` and the id, or `n` and the first free number if that name is taken. */
+  nextFreeName(id: number): string {
+    const isFree = (name: string): boolean => !this.holders.has(`name ${name}`) && !hasPrivateTree(this.farm.directory, name);
+    if (isFree(`n${id}`)) return `n${id}`;
+    do this.lastNumber++;
+    while (!isFree(`n${this.lastNumber}`));
+    return `n${this.lastNumber}`;
+  }
+
+  /** Returns the first free address in the `range` of a network. */
+  nextFreeAddress(networkName: string | undefined): Ipv4 {
+    const networks = this.farm.networks.filter(({ name, range }) => range !== undefined && (networkName === undefined || name === networkName));
+    for (const network of networks) {
+      const address = this.nextFreeIn(network);
+      if (address !== undefined) return address;
+    }
+    if (networks.length === 0) {
+      const which = networkName === undefined ? 'no network' : `network ${networkName}`;
+      throw new FarmError(
+        'node.full',
+        `${which}${networkName === undefined ? ' has' : ' has no'} \`range\` to take an address from`,
+        'give one, or the address',
+      );
+    }
+    const ranges = networks.map(({ name, range }) => `${name} ${range?.first}-${range?.last}`).join(', ');
+    throw new FarmError('node.full', `no address is free in ${ranges}`, 'widen `range` in farm.yaml');
+  }
+
+  private nextFreeIn(network: Network): Ipv4 | undefined {
+    const { range } = network;
+    if (range === undefined) return undefined;
+    const last = ipv4Number(range.last);
+    for (let number = this.lastAddress.get(network) ?? ipv4Number(range.first); number <= last; number++) {
+      this.lastAddress.set(network, number);
+      if (looksReserved(network.subnet, number)) continue;
+      const address = ipv4FromNumber(number);
+      if (!this.holders.has(`ip ${address}`) && nodeAddressProblem(network, address) === undefined) return address;
+    }
+    return undefined;
+  }
+}
+
+/** Returns the values of a machine that no other node may have. `word` is equal for equal values, `text` is for messages. */
+function claimsOf(machine: NewNode): readonly { readonly word: string; readonly text: string }[] {
+  const { name, address, id } = machine;
+  return [
+    ...identitiesOf(machine),
+    ...(name === undefined ? [] : [{ word: `name ${name.toLowerCase()}`, text: `name ${name}` }]),
+    ...(address === undefined ? [] : [{ word: `ip ${address}`, text: `address ${address}` }]),
+    ...(id === undefined ? [] : [{ word: `id ${id}`, text: `id ${id}` }]),
+  ];
+}
+
+function duplicateError(text: string, holder: NewNode): FarmError {
+  const { name, id, address, place } = holder;
+  if (place !== undefined) {
+    return new FarmError('node.duplicate', `${text} belongs to ${name ?? identityText(holder)} already (${place})`, 'change one of the two, or leave it out');
+  }
+  if (name === undefined || id === undefined || address === undefined) return new FarmError('node.duplicate', `${text} is here twice`, 'leave one out');
+  const held = `belongs to ${name} already (id ${id}, ${identityText(holder)}, ${address})`;
+  return new FarmError('node.duplicate', `${text} ${held}`, 'choose another, or change that node in farm.yaml');
+}

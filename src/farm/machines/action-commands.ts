@@ -1,0 +1,43 @@
+// Passes commands of `farm boot` to the running server, or to the journal that the next server reads.
+import * as z from 'zod';
+import { FarmError } from '../../base/errors.ts';
+import { requestedActionsSchema } from '../config/actions.ts';
+import { callServer } from '../edit/control-client.ts';
+import { type ActionCommand, appendCommand, readActions } from './action-store.ts';
+
+/** Control socket endpoint: POST submits a command, GET lists requested actions. */
+export const actionsPath = '/actions';
+
+const listedSchema = z.record(z.string(), requestedActionsSchema);
+
+/** GET response: each machine's actions, by `identityText`. */
+export type ActionsListed = Readonly<z.infer<typeof listedSchema>>;
+
+const replyTimeoutMs = 5000;
+const otherVersion = 'it may be of another version: restart farm serve';
+
+/** Resolves once the command is persisted and any running server has it. Throws `FarmError` `action.refused`. */
+export async function submitActionCommand(farmDirectory: string, command: ActionCommand, now: number): Promise<void> {
+  if ((await ask(farmDirectory, command)) !== undefined) return;
+  await appendCommand(farmDirectory, command, now);
+  // A server that just started may have missed the journal entry. It deduplicates by id.
+  await ask(farmDirectory, command);
+}
+
+/** Lists requested actions from the running server, or else the journal. */
+export async function listActions(farmDirectory: string): Promise<ActionsListed> {
+  const answer = await ask(farmDirectory);
+  if (answer === undefined) return Object.fromEntries(readActions(farmDirectory));
+  try {
+    return listedSchema.parse(JSON.parse(answer));
+  } catch (error) {
+    throw new FarmError('action.refused', `the running server says what this command does not understand: ${answer.slice(0, 200)}`, otherVersion, error);
+  }
+}
+
+/** Returns the text of the server's answer; undefined if no server runs. */
+async function ask(farmDirectory: string, command?: ActionCommand): Promise<string | undefined> {
+  const answer = await callServer(farmDirectory, actionsPath, replyTimeoutMs, command && JSON.stringify(command));
+  if (answer === undefined || answer.status === 200) return answer?.text;
+  throw new FarmError('action.refused', `the running server did not take it: ${answer.text.trim()}`, otherVersion);
+}

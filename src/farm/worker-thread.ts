@@ -1,0 +1,47 @@
+// Worker thread entry point: runs one task and posts its outcome.
+import { deserialize, serialize } from 'node:v8';
+import { parentPort, workerData } from 'node:worker_threads';
+import { FarmError } from '../base/errors.ts';
+import type { imageFaults } from './images/image-faults.ts';
+import type { readPackedFarm } from './published/reading.ts';
+import type { makeHomes } from './users/make-homes.ts';
+
+export interface WorkerTasks {
+  readonly readPackedFarm: typeof readPackedFarm;
+  readonly imageFaults: typeof imageFaults;
+  readonly makeHomes: typeof makeHomes;
+  readonly replaceFile: (file: { readonly path: string; readonly text: string }) => void;
+}
+
+/** Loads only the files of the task that is wanted. */
+async function taskOf(name: keyof WorkerTasks): Promise<WorkerTasks[keyof WorkerTasks]> {
+  switch (name) {
+    case 'readPackedFarm':
+      return (await import('./published/reading.ts')).readPackedFarm;
+    case 'imageFaults':
+      return (await import('./images/image-faults.ts')).imageFaults;
+    case 'makeHomes':
+      return (await import('./users/make-homes.ts')).makeHomes;
+    case 'replaceFile': {
+      const { replaceFile } = await import('./edit/edit-config.ts');
+      return ({ path, text }: Parameters<WorkerTasks['replaceFile']>[0]) => replaceFile(path, text, 0o644);
+    }
+  }
+}
+
+export type WorkerOutcome<Result> =
+  | { readonly kind: 'done'; readonly result: Result }
+  | { readonly kind: 'refused'; readonly error: Pick<FarmError, 'code' | 'message' | 'hint'> };
+
+async function outcome(): Promise<WorkerOutcome<unknown>> {
+  const { name, input } = deserialize(workerData);
+  const task = await taskOf(name);
+  try {
+    return { kind: 'done', result: await task(input) };
+  } catch (error) {
+    if (!(error instanceof FarmError)) throw error;
+    return { kind: 'refused', error: { code: error.code, message: error.message, hint: error.hint } };
+  }
+}
+
+parentPort?.postMessage(serialize(await outcome()));

@@ -1,0 +1,92 @@
+// Describes an immutable image version, `<images>/<name>/<version>/`, and reads its manifest.json.
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { systemCode } from '../base/errors.ts';
+import type { ModuleChoice } from './formats/modules.ts';
+
+interface FileContent {
+  /** SHA-256 of the file, 64 hex digits. */
+  readonly sha256: string;
+  readonly size: number;
+}
+
+export interface ImageManifest {
+  readonly name: string;
+  /** Version of this file's layout. */
+  readonly format: 1;
+  readonly suite: string;
+  /** Parent version, if created by `farm image shell` or `exec`. */
+  readonly from?: string;
+  /** Seconds since 1970; no time in the image is later. */
+  readonly epoch: number;
+  readonly kernel: { readonly release: string; readonly package: string; readonly packageVersion: string };
+  /** The container image that was imported, with its digest. */
+  readonly origin?: string | undefined;
+  /** Every other file of the image, by path; the version is computed from them. */
+  readonly contents: Readonly<Record<string, FileContent>>;
+  readonly root: { readonly paths: number; readonly bytes: number };
+  readonly initramfs: {
+    /** Number of modules that it carries. */
+    readonly modules: number;
+    /** Memory that it takes on the node until the root is mounted. */
+    readonly unpackedBytes: number;
+    /** Module classes included. Older images lack this field and the next. */
+    readonly choice?: ModuleChoice;
+    /** NIC drivers whose required firmware is missing. */
+    readonly lacksFirmware?: readonly string[];
+  };
+  /** Version of each package in the root. */
+  readonly packages: Readonly<Record<string, string>>;
+  /** Version of each package that kernel, initramfs and loaders come from. */
+  readonly bootPackages: Readonly<Record<string, string>>;
+  /** Paths whose capabilities or ACLs are lost over NFSv3; root.squashfs keeps the capabilities. */
+  readonly lostAttributes: readonly string[];
+}
+
+/** The packed root, for nodes that run from RAM. */
+export const squashfsFile = 'root.squashfs';
+
+export interface BuiltImage {
+  readonly name: string;
+  /** Twelve hex digits. */
+  readonly version: string;
+  /**
+   * Directory of the version, `<images>/<name>/<version>`: root/, root.mtree, root.squashfs, kernel, initramfs, loaders/, manifest.json, and NAME.sig beside
+   * each signed file.
+   */
+  readonly directory: string;
+  readonly manifest: ImageManifest;
+}
+
+/** Hashes the contents to 48 bits, enough to avoid accidental collisions at one site. */
+export function versionOf(contents: ImageManifest['contents']): string {
+  const lines = Object.entries(contents).map(([name, { sha256 }]) => `${sha256}  ${name}\n`);
+  return createHash('sha256').update(lines.join('')).digest('hex').slice(0, 12);
+}
+
+/** Returns undefined if manifest.json is missing or invalid. */
+export function readManifest(directory: string): ImageManifest | undefined {
+  try {
+    const value: unknown = JSON.parse(readFileSync(join(directory, 'manifest.json'), 'utf8'));
+    return isManifest(value) ? value : undefined;
+  } catch (error) {
+    if (error instanceof SyntaxError || systemCode(error) === 'ENOENT') return undefined;
+    throw error;
+  }
+}
+
+function isManifest(value: unknown): value is ImageManifest {
+  const has = (object: unknown, ...keys: readonly string[]): boolean => typeof object === 'object' && object !== null && keys.every((key) => key in object);
+  if (!has(value, 'contents', 'root', 'kernel', 'packages', 'bootPackages')) return false;
+  const { contents, root, kernel, packages, bootPackages } = value as Readonly<Record<string, unknown>>;
+  const files = typeof contents === 'object' && contents !== null ? Object.values(contents) : [undefined];
+  return files.every((file) => has(file, 'sha256', 'size')) && has(root, 'bytes') && has(kernel, 'release') && has(packages) && has(bootPackages);
+}
+
+/** An image whose current version nodes cannot boot. */
+export interface DamagedImage {
+  readonly image: string;
+  readonly error: string;
+  readonly hint: string;
+}

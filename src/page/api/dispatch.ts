@@ -1,0 +1,77 @@
+// Dispatches API requests: routing, origin and login checks, and JSON errors.
+import * as z from 'zod';
+import { FarmError, systemCode, WireError } from '../../base/errors.ts';
+import type { HttpResponse } from '../../boot/http/responses.ts';
+import type { HttpRequest } from '../../boot/http/server.ts';
+import { isCrossOrigin, isSecureRequest, tokenOf } from '../request-auth.ts';
+import { jobOperations } from './jobs.ts';
+import { machineOperations } from './machines.ts';
+import { openApi } from './openapi.ts';
+import { type Api, apiPath, type Call, type Operation, getOperation } from './operation.ts';
+import { roomOperations } from './room.ts';
+import { requireSecureConnection, sessionOperations } from './session.ts';
+
+export const operations: readonly Operation[] = [
+  ...[...sessionOperations, ...roomOperations, ...machineOperations, ...jobOperations],
+  getOperation({ path: '/openapi.json', summary: 'Get this OpenAPI document', isOpen: true, answer: z.unknown() }, () => openApi(operations)),
+];
+
+/** HTTP status by error code. The default is 409 Conflict. */
+const statuses: Readonly<Record<string, number>> = {
+  'page.invalid': 400,
+  'page.login': 401,
+  'page.exposed': 403,
+  'page.origin': 403,
+  'page.unknown': 404,
+  'node.unknown': 404,
+  'job.unknown': 404,
+  'page.busy': 429,
+};
+
+export async function handleApiRequest(request: HttpRequest, api: Api): Promise<HttpResponse> {
+  const headers: Record<string, string> = { 'Cache-Control': 'no-store' };
+  try {
+    return { ...(await dispatch(request, api, headers)), headers };
+  } catch (caught) {
+    const error = farmErrorOf(caught);
+    if (!(error instanceof FarmError)) throw error;
+    const { code, message, hint } = error;
+    if (code === 'page.login') headers['WWW-Authenticate'] = 'Bearer';
+    return { kind: 'json', status: statuses[code] ?? 409, value: { error: { code, message, hint } }, headers };
+  }
+}
+
+/** Converts invalid JSON and disk errors to `FarmError`. */
+function farmErrorOf(error: unknown): unknown {
+  if (error instanceof WireError) return new FarmError('page.invalid', error.message);
+  const isFull = !(error instanceof FarmError) && ['ENOSPC', 'EDQUOT', 'EROFS'].includes(systemCode(error) ?? '');
+  return isFull ? new FarmError('page.refused', "the server's disk is full or read-only", 'on the server: df -h', error) : error;
+}
+
+async function dispatch(request: HttpRequest, api: Api, headers: Call['headers']): Promise<HttpResponse> {
+  if (isCrossOrigin(request)) throw new FarmError('page.origin', 'pages of other origins may not use this API');
+  const { operation, name } = operationOf(request);
+  const login = loginOf(request, api);
+  if (operation.isOpen) return operation.run({ api, request, name, login, headers });
+  requireSecureConnection({ api, request });
+  if (login === undefined) throw new FarmError('page.login', 'this needs a login', 'on the server: farm page token');
+  return operation.run({ api, request, name, login, headers });
+}
+
+function loginOf(request: HttpRequest, { live, tokens, clock }: Api): Call['login'] {
+  const { farm } = live.published;
+  const token = isSecureRequest(request, farm) ? tokenOf(request, farm.name) : undefined;
+  if (token === undefined) return undefined;
+  const login = tokens.find(token, clock.now());
+  return login && { ...login, token };
+}
+
+function operationOf({ method, path }: HttpRequest): { readonly operation: Operation; readonly name: string } {
+  const segments = path.slice(apiPath.length).split('/');
+  for (const operation of operations) {
+    const parts = operation.path.split('/');
+    const fits = parts.length === segments.length && parts.every((part, at) => part === '{name}' || part === segments[at]);
+    if (fits && (operation.method === 'POST') === (method === 'POST')) return { operation, name: segments[parts.indexOf('{name}')] ?? '' };
+  }
+  throw new FarmError('page.unknown', `the API has no ${method} ${path.slice(0, 200)}`, `${apiPath}/openapi.json lists the operations`);
+}

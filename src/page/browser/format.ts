@@ -1,0 +1,45 @@
+// Display formatting for the web UI.
+import type { Job, Machine } from '../schemas.ts';
+
+/** Returns the page.css colour class for a stage. A text label always accompanies it. */
+export function statusClass({ stage, isAway }: Machine): 'up' | 'off' | 'bad' | 'booting' {
+  if (stage === 'up') return 'up';
+  if (stage === 'off' || stage === 'leaving' || isAway) return 'off';
+  return stage === 'silent' || stage === 'failed' ? 'bad' : 'booting';
+}
+
+export function stageLabel({ stage, isAway }: Machine): string {
+  if (isAway) return 'away';
+  return stage === 'leaving' ? 'shut down' : stage;
+}
+
+export function percent(part: number): string {
+  return `${Math.round(part * 100)} %`;
+}
+
+export function formatBytes(bytes: number): string {
+  return bytes < 2 ** 30 ? `${(bytes / 2 ** 20).toFixed(bytes < 10 * 2 ** 20 ? 1 : 0)} MB` : `${(bytes / 2 ** 30).toFixed(1)} GB`;
+}
+
+export function formatDuration(milliseconds: number): string {
+  const seconds = Math.max(0, Math.round(milliseconds / 1000));
+  if (seconds < 120) return `${seconds} s`;
+  return seconds < 7200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`;
+}
+
+export function formatTime(at: number): string {
+  const date = new Date(at);
+  return date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString() : date.toLocaleString();
+}
+
+export function pluralize(count: number, thing: string): string {
+  return `${count} ${thing}${count === 1 ? '' : 's'}`;
+}
+
+export function jobName({ command, user }: Pick<Job, 'command' | 'user'>): string {
+  return `${command} of ${user}`;
+}
+
+export function jobSummary({ state, home, used, memory, moves }: Job): string {
+  return `${state}, home ${home}, ${formatDuration(used)} of CPU time, ${formatBytes(memory)}, ${pluralize(moves, 'move')}`;
+}

@@ -1,0 +1,51 @@
+// Lists current problems, and `farm doctor` findings about the server.
+import { useState } from 'preact/hooks';
+import type { RoomMaps, Problem } from '../schemas.ts';
+import { callApi } from './api-client.ts';
+import type { Act } from './actions.ts';
+import { pluralize } from './format.ts';
+
+interface ProblemsProps {
+  readonly room: RoomMaps;
+  readonly isSignedIn: boolean;
+  readonly act: Act;
+  readonly show: (names: readonly string[]) => void;
+}
+
+export function Problems({ room, isSignedIn, act, show }: ProblemsProps) {
+  const [found, setFound] = useState<readonly Problem[]>([]);
+  const runDoctor = async (): Promise<string> => {
+    // Node problems already arrive with the live updates.
+    const findings = (await callApi<readonly Problem[]>('/doctor')).filter(({ state, nodes }) => state !== 'ok' && nodes === undefined);
+    setFound(findings);
+    return `farm doctor has found ${pluralize(findings.length, 'trouble')} on the server`;
+  };
+  const all = [...room.troubles.values(), ...(isSignedIn ? found.filter(({ says }) => !room.troubles.has(says)) : [])];
+  all.sort((one, other) => Number(other.state === 'bad') - Number(one.state === 'bad'));
+  return (
+    <section aria-label="Troubles">
+      <h2>
+        Troubles
+        {isSignedIn && (
+          <button type="button" onClick={() => void act('Running farm doctor', runDoctor())}>
+            Check the server
+          </button>
+        )}
+      </h2>
+      {all.length === 0 && <p class="hint">None.</p>}
+      <ul>
+        {all.map(({ check, state, says, remedy, nodes }) => (
+          <li key={says} class={`trouble ${state}`}>
+            <b>{nodes === undefined ? `${check}: ${says}` : says}</b>
+            <p>{remedy}</p>
+            {nodes && (
+              <button type="button" onClick={() => show(nodes)}>
+                Show
+              </button>
+            )}
+          </li>
+        ))}
+      </ul>
+    </section>
+  );
+}

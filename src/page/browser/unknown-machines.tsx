@@ -1,0 +1,52 @@
+// Lists unknown machines seen by DHCP and adds them as nodes.
+
+import type { RoomMaps } from '../schemas.ts';
+import { fieldsOf } from './forms.ts';
+import { type Act, addNode, savePlaces } from './actions.ts';
+import { formatTime } from './format.ts';
+
+/** Only the most recent; a network with phones can have hundreds. */
+const maxListed = 20;
+
+async function registerMachine(mac: string, field: (name: string) => string): Promise<string> {
+  const name = await addNode(mac, field('name'));
+  const [column, row] = [Number(field('column')), Number(field('row'))];
+  if (column === 0 && row === 0) return `${name} is in the farm, and boots at its next try`;
+  await savePlaces(new Map([[name, { column: (column || 1) - 1, row: (row || 1) - 1 }]])).catch((error: Error) => {
+    throw new Error(`${name} is in the farm, but has no place yet: ${error.message}`, { cause: error });
+  });
+  return `${name} is in the farm, and boots at its next try`;
+}
+
+export function UnknownMachines({ room, isSignedIn, act }: { readonly room: RoomMaps; readonly isSignedIn: boolean; readonly act: Act }) {
+  if (room.strangers.size === 0) return null;
+  const newest = new Set(
+    [...room.strangers]
+      .sort(([, one], [, other]) => other.lastSeen - one.lastSeen)
+      .slice(0, maxListed)
+      .map(([mac]) => mac),
+  );
+  // Keep the order stable across DHCP retries, since the user may be typing.
+  const listed = [...room.strangers].filter(([mac]) => newest.has(mac));
+  return (
+    <section aria-label="Strangers">
+      <h2>Strangers</h2>
+      <ul>
+        {listed.map(([mac, { detail, lastSeen }]) => (
+          <li key={mac}>
+            <b>{mac}</b> <span class="hint">{[detail, formatTime(lastSeen)].filter(Boolean).join(', ')}</span>
+            {isSignedIn && (
+              <form aria-label={`Let ${mac} in`} onSubmit={(event) => void act(`Adding ${mac}`, registerMachine(mac, fieldsOf(event)))}>
+                <input name="name" aria-label="Name" placeholder="name" size={6} autocapitalize="off" />
+                <input name="row" aria-label="Row" placeholder="row" type="number" min={1} />
+                <input name="column" aria-label="Column" placeholder="column" type="number" min={1} />
+                <button type="submit">Let in</button>
+              </form>
+            )}
+          </li>
+        ))}
+      </ul>
+      {room.strangers.size > maxListed && <p class="hint">farm status lists {room.strangers.size - maxListed} more.</p>}
+    </section>
+  );
+}

@@ -1,0 +1,69 @@
+// Serves boot files, records boot stages and consumes one-shot boot actions.
+import type { Ipv4 } from '../base/addresses.ts';
+import type { Clock } from '../base/clock.ts';
+import { needsNetBootImage } from '../boot/plan.ts';
+import type { DhcpExchange } from '../dhcp/exchange.ts';
+import type { Node } from '../farm/config/farm.ts';
+import type { BootActions } from '../farm/machines/action-store.ts';
+import { seesDhcpOf } from '../farm/machines/overlay-access.ts';
+import type { BootTracker } from '../farm/machines/boot-tracker.ts';
+import type { LiveFarm } from '../farm/published/live.ts';
+import type { BootFileBody, BootFiles } from './boot-files.ts';
+
+/** Returns the file of `path`, which has no leading slash; undefined if there is none for this client. */
+export type DeliverBootFile = (path: string, client: Ipv4) => Promise<BootFileBody | undefined>;
+
+export interface BootDeliveryParts {
+  readonly files: BootFiles;
+  readonly actions: BootActions;
+  readonly bootTracker: BootTracker;
+  readonly live: LiveFarm;
+  readonly clock: Clock;
+}
+
+export function createBootDelivery({ files, actions, bootTracker, live, clock }: BootDeliveryParts): DeliverBootFile {
+  /** True if the node itself is the client: by address, or any address under another DHCP server. A user viewing a menu must not consume an action. */
+  const isOwn = ({ name, network }: Node, client: Ipv4): boolean => {
+    const { byAddress, farm } = live.published;
+    const requester = byAddress.get(client);
+    if (requester !== undefined) return requester.name === name;
+    return network.dhcp !== 'full' && farm.networks.every(({ server }) => server !== client);
+  };
+
+  return async (path, client) => {
+    const found = files.find(path, client);
+    if (found === undefined) return undefined;
+    const { menuOf } = found;
+    if (menuOf === undefined || !isOwn(menuOf, client)) {
+      bootTracker.fetched(client, found.stage, found.detail);
+      return found.body;
+    }
+    // A boot would have begun with DHCP. Should this be a loader all the same, it must not get an action that stays pending.
+    if (seesDhcpOf(menuOf) && bootTracker.sessions.isRunning(menuOf)) return files.find(path, client, actions.standing(menuOf.name) ?? menuOf.profile.boot)?.body;
+    // Persist consumption before sending the menu: a crash may lose the action but never repeats it.
+    const action = await actions.menu(menuOf.name, clock.now());
+    const menu = files.find(path, client, action ?? menuOf.profile.boot) ?? found;
+    bootTracker.fetched(menuOf.address, menu.stage, menu.detail);
+    return menu.body;
+  };
+}
+
+/** A ROM without a bootable disk retries within this time; a real reboot takes longer. */
+const repeatWindowMs = 60_000;
+
+/** Returns a callback that applies DHCP replies to one-shot actions. `begins` marks a boot's first message. A menuless ROM gets `local` in the DHCP reply and fetches no file. */
+export function trackDhcpReplies(actions: BootActions, clock: Clock): (exchange: DhcpExchange, begins: boolean) => void {
+  /** When each node's ROM was last told to boot from disk. */
+  const sentToDisk = new Map<string, number>();
+  return ({ event, client, host }, begins) => {
+    const node = host?.name;
+    if (node === undefined) return;
+    const now = clock.now();
+    const toDisk = needsNetBootImage(client) && actions.current(node, now) === 'local';
+    const isRepeat = toDisk && Math.abs(now - (sentToDisk.get(node) ?? -Infinity)) < repeatWindowMs;
+    if (begins && !isRepeat) actions.note(node, 'began', now);
+    if (!toDisk || (event !== 'dhcp.ack' && event !== 'bootp.reply')) return;
+    sentToDisk.set(node, now);
+    void actions.menu(node, now);
+  };
+}

@@ -1,0 +1,166 @@
+// Supervises one NFS process and passes messages and connections to it.
+import { type ChildProcess, fork } from 'node:child_process';
+import type { Socket } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import type { Ipv4 } from '../base/addresses.ts';
+import { FarmError, errorMessage } from '../base/errors.ts';
+import type { Log } from '../base/log.ts';
+import type { LiveFarm, Published } from '../farm/published/live.ts';
+import type { NfsEvent } from '../nfs/exports.ts';
+import { Relay } from '../rpc/process-relay.ts';
+import type { LockServerInfo, FromProcess, PackedServed, NfsWorkerRequest, Served, ToProcess } from './nfs-messages.ts';
+
+/** Keeps a crash loop from saturating a core. */
+const restartDelayMs = 500;
+/** Shutdown only closes trees; nothing is copied. */
+const shutdownTimeoutMs = 10_000;
+/** Connections are queued while the process starts. */
+const maxQueuedConnections = 1024;
+
+/** Receives mount events. `begins` is true if the mount starts a client boot. */
+export type MountObserver = (event: NfsEvent, begins: boolean) => void;
+
+type WorkerReply = Pick<Extract<FromProcess, { readonly kind: 'answer' }>, 'answer' | 'error'>;
+
+/** One NFS process, restarted whenever it exits. */
+export class NfsWorker {
+  readonly relay: Relay;
+  private readonly index: number;
+  private readonly relays: readonly string[];
+  private readonly live: LiveFarm;
+  private readonly observe: MountObserver;
+  private readonly log: Log;
+  private child: ChildProcess | undefined;
+  private ready = false;
+  private closing = false;
+  private readonly waiting: Socket[] = [];
+  private readonly pendingRequests = new Map<number, (received: WorkerReply) => void>();
+  private callbacks = 0;
+  /** Lock service addresses, restored after a restart. */
+  private readonly lockAddresses: Ipv4[] = [];
+
+  constructor(index: number, relays: readonly string[], live: LiveFarm, observe: MountObserver, log: Log) {
+    this.index = index;
+    this.relays = relays;
+    this.live = live;
+    this.observe = observe;
+    this.log = log;
+    this.relay = new Relay(relays[index] ?? '');
+  }
+
+  start(): Promise<void> {
+    const { live, index, relays } = this;
+    const child = fork(fileURLToPath(new URL('../server/nfs-process.js', import.meta.url)), [], {
+      serialization: 'advanced',
+      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    });
+    this.child = child;
+    this.send({ kind: 'start', index, relays, directory: live.directory, key: live.key, served: servedOf(live.published) });
+    return new Promise((resolve, reject) => {
+      child.on('message', (message) => {
+        const received = message as FromProcess;
+        if (received.kind === 'log') {
+          const { level, event, fields } = received;
+          this.log(level, event, fields);
+        } else if (received.kind === 'observed') this.observe(received.event, received.begins);
+        else if (received.kind === 'answer') this.pendingRequests.get(received.number)?.(received);
+        else {
+          this.ready = true;
+          for (const socket of this.waiting.splice(0)) this.take(socket);
+          for (const address of this.lockAddresses)
+            this.ask({ kind: 'locks', address }).catch((error: unknown) => this.log('error', 'nlm.absent', { address, error: errorMessage(error) }));
+          resolve();
+        }
+      });
+      child.on('error', () => {}); // the process ended before a message reached it; 'exit' follows
+      child.on('exit', (code, signal) => {
+        this.exited(signal ?? `status ${code}`);
+        reject(new FarmError('nfs.process', `an NFS process ended with ${signal ?? `status ${code}`} before it was ready`, 'the log above says why'));
+      });
+    });
+  }
+
+  private exited(how: string): void {
+    const wasReady = this.ready;
+    this.ready = false;
+    this.child = undefined;
+    this.relay.close();
+    for (const settle of this.pendingRequests.values()) settle({ answer: undefined, error: 'the NFS process that was asked has ended' });
+    if (this.closing || !wasReady) return;
+    this.log('error', 'nfs.process-ended', { process: this.index, how, remedy: 'none is needed: it is started again, and nodes connect again' });
+    void this.restart();
+  }
+
+  private async restart(): Promise<void> {
+    while (!this.closing) {
+      await delay(restartDelayMs);
+      if (this.closing) return;
+      try {
+        await this.start();
+        return;
+      } catch {
+        this.log('error', 'nfs.process-ended', { process: this.index, how: 'before it was ready' });
+      }
+    }
+  }
+
+  /** Sends a request and awaits the reply. Throws `nfs.process` on failure. */
+  async ask(question: NfsWorkerRequest): Promise<LockServerInfo | undefined> {
+    const number = this.callbacks++;
+    const { answer, error } = await new Promise<WorkerReply>((resolve) => {
+      this.pendingRequests.set(number, resolve);
+      if (this.ready) this.send({ kind: 'ask', number, question });
+      else resolve({ answer: undefined, error: 'the NFS process that has to do it is being started' });
+    });
+    this.pendingRequests.delete(number);
+    if (error !== undefined) throw new FarmError('nfs.process', error, 'try again; the log of farm serve says more');
+    return answer;
+  }
+
+  /** Serves locks on `address`, now and after each new start. */
+  async serveLocks(address: Ipv4): Promise<LockServerInfo> {
+    const answer = await this.ask({ kind: 'locks', address });
+    if (answer === undefined) throw new Error('no lock server was started');
+    this.lockAddresses.push(address);
+    return answer;
+  }
+
+  release(address: Ipv4, why: string): void {
+    this.send({ kind: 'release', address, why });
+  }
+
+  publish(served: PackedServed): void {
+    this.send({ kind: 'published', served });
+  }
+
+  take(socket: Socket): void {
+    if (this.ready) this.child?.send({ kind: 'connection' } satisfies ToProcess, socket, { keepOpen: false }, (error) => error !== null && socket.destroy());
+    else if (this.closing || this.waiting.length >= maxQueuedConnections) socket.destroy();
+    else {
+      this.waiting.push(socket);
+      socket.on('error', () => socket.destroy()); // the client has closed the connection
+    }
+  }
+
+  private send(message: ToProcess): void {
+    this.child?.send(message, () => {}); // a dead process gets the current state on restart
+  }
+
+  async close(): Promise<void> {
+    this.closing = true;
+    for (const socket of this.waiting.splice(0)) socket.destroy();
+    this.relay.close();
+    const { child } = this;
+    if (child === undefined) return;
+    const exited = new Promise((resolve) => child.once('exit', resolve));
+    this.send({ kind: 'close' });
+    const killTimer = setTimeout(() => child.kill('SIGKILL'), shutdownTimeoutMs);
+    await exited;
+    clearTimeout(killTimer);
+  }
+}
+
+function servedOf({ farm, overlay, openmosixMap }: Published): Served {
+  return { farm, overlay, openmosixMap };
+}

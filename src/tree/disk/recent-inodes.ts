@@ -1,0 +1,66 @@
+// Holds new inodes open for a few milliseconds, so that no two objects get the same inode number and birth time.
+import { closeSync } from 'node:fs';
+import type { Identity } from './object.ts';
+
+/** Twice the coarsest birth time granularity (10 ms at CONFIG_HZ=100). */
+const pinMs = 20;
+
+/** More than a server usually creates within `pinMs`. Beyond this, creation blocks. */
+const maxPinned = 512;
+
+interface PinnedInode {
+  readonly identity: Identity;
+  readonly fd: number;
+  /** Expiry, in milliseconds since the epoch. */
+  readonly until: number;
+}
+
+export class RecentInodes {
+  private pinned: PinnedInode[] = [];
+  private readonly now: () => number;
+
+  constructor(now: () => number) {
+    this.now = now;
+  }
+
+  get size(): number {
+    return this.pinned.length;
+  }
+
+  /** `birth` is in nanoseconds since the epoch. Future birth times, after the clock was set back, need no pin: an exact collision is too unlikely. */
+  isRecent(birth: bigint): boolean {
+    const age = this.now() - Number(birth / 1_000_000n);
+    return age < pinMs && age > -pinMs;
+  }
+
+  /** Takes ownership of `fd`. */
+  pin(identity: Identity, fd: number): void {
+    if (this.pinned.length >= maxPinned) this.release(this.now());
+    if (this.pinned.length >= maxPinned) {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pinMs);
+      this.release(Number.POSITIVE_INFINITY);
+    }
+    this.pinned.push({ identity, fd, until: this.now() + pinMs });
+  }
+
+  /** Closes the descriptors whose pins have expired. */
+  release(now: number = this.now()): void {
+    const [first] = this.pinned;
+    if (first === undefined || first.until > now) return;
+    const old = this.pinned.filter(({ until }) => until <= now);
+    this.pinned = this.pinned.filter(({ until }) => until > now);
+    for (const { fd } of old) closeSync(fd);
+  }
+
+  /** Closes a removed object's descriptor, to free its disk space. */
+  unpin(identity: Identity): void {
+    const pinned = this.pinned.filter((entry) => entry.identity === identity);
+    if (pinned.length === 0) return;
+    this.pinned = this.pinned.filter((entry) => entry.identity !== identity);
+    for (const { fd } of pinned) closeSync(fd);
+  }
+
+  close(): void {
+    this.release(Number.POSITIVE_INFINITY);
+  }
+}

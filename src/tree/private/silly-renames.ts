@@ -1,0 +1,29 @@
+// Tracks silly-renamed files. An NFS client renames a file that is unlinked while open (RFC 1813 4.9), and leaves it behind if the node crashes.
+import { type Name, type ObjectId, type Tree, TreeError } from '../tree.ts';
+
+/** Linux uses the fileid and a counter, in hex (fs/nfs/unlink.c). */
+const sillyNamePattern = /^\.nfs[0-9a-f]{24}$/;
+
+export class SillyRenames {
+  private readonly entries = new Map<string, readonly [directory: ObjectId, name: Name]>();
+
+  onNameAdded(directory: ObjectId, name: Name): void {
+    if (name[0] === '.' && sillyNamePattern.test(name)) this.entries.set(`${directory}/${name}`, [directory, name]);
+  }
+
+  onNameRemoved(directory: ObjectId, name: Name): void {
+    if (this.entries.size > 0) this.entries.delete(`${directory}/${name}`);
+  }
+
+  /** On a disk error the files stay until next time, since the node must still boot. */
+  removeFrom(tree: Tree): void {
+    for (const [directory, name] of this.entries.values()) {
+      try {
+        if (tree.attributes(tree.lookup(directory, name)).kind === 'file') tree.remove(directory, name);
+      } catch (error) {
+        if (!(error instanceof TreeError)) throw error;
+        if (error.code !== 'NOENT') return;
+      }
+    }
+  }
+}

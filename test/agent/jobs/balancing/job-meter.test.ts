@@ -1,0 +1,35 @@
+// A busy node samples only some jobs per round, yet estimates the load of all.
+
+import { expect, test } from 'vitest';
+import { jobMeter } from '../../../../src/agent/jobs/balancing/job-meter.ts';
+import type { HostedJob } from '../../../../src/agent/jobs/job/hosted.ts';
+import { createHostedJob } from '../../../../src/agent/jobs/job/hosted.ts';
+import type { AttachedStreams, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
+import { defaultJobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
+
+test('forty jobs sharing a CPU are sampled eight at a time, and each counts as needing a full CPU', async () => {
+  let time = 0;
+  const measured: number[] = [];
+  const looked: number[] = [];
+  const jobs = new Map<string, HostedJob>();
+  for (let number = 0; number < 40; number++) {
+    const job: Pick<RunningJob, 'usage' | 'obstacles'> = {
+      async usage() {
+        measured.push(number);
+        return { cpuTime: time / 40, waited: (time * 39) / 40, memory: 0, processes: 1 };
+      },
+      async obstacles() {
+        looked.push(number);
+        return [];
+      },
+    };
+    const jobMetadata = { moves: 0, used: 0, cpu: 1, dirtyRate: 0, left: [], wishes: defaultJobOptions, recalled: false };
+    jobs.set(`1-${number}-1`, createHostedJob({ ...job, spec: { home: 1 } } as RunningJob, {} as AttachedStreams, jobMetadata, 0));
+  }
+  const round = jobMeter({ self: 1, now: () => time, log() {} }, jobs, () => new Map());
+  let work: Awaited<ReturnType<typeof round>>;
+  for (time = 1000; time <= 40_000; time += 1000) work = await round(40);
+  expect([measured.length, new Set(measured.slice(-40)).size, new Set(looked).size, looked.length]).toEqual([320, 40, 40, 40]);
+  expect(work).toEqual({ working: expect.closeTo(1), waiting: expect.closeTo(39) });
+  for (const { cpu } of jobs.values()) expect(cpu).toBeCloseTo(1);
+});

@@ -1,0 +1,46 @@
+// Tests when the balancer adopts a plain process, with the real rules.
+
+import { expect, test } from 'vitest';
+import type { BalancerInputs } from '../../../../src/agent/jobs/balancing/local-node.ts';
+import { createPlainProcessBalancer } from '../../../../src/agent/jobs/balancing/plain-migrations.ts';
+import type { Job } from '../../../../src/cluster/balancing/job.ts';
+import { initialRates } from '../../../../src/cluster/balancing/migration-time.ts';
+import { noPendingMigrations } from '../../../../src/cluster/balancing/situation.ts';
+import { noFlags } from '../../../../src/cluster/entry.ts';
+
+const memory = { total: 2 ** 30, usable: 2 ** 29 };
+
+/** Returns the pids that are adopted in five rounds, while no adoption ends, on a node with `count` loops and two idle neighbours. */
+function adoptedOf(count: number, more: Partial<Job> = {}, own = {}, guests = 0): readonly number[] {
+  const asked: number[] = [];
+  const loops = Array.from({ length: count }, (_, index): Job => {
+    const past = { used: 5000, since: Number.NEGATIVE_INFINITY, moves: 0, left: [], dirtyRate: 0, traffic: { node: 1, ratio: 0 }, recalled: false };
+    return { id: `1-${100 + index}-7`, home: 1, cpu: 1, memory: 2 ** 20, ...past, locked: false, cantMove: [], allowed: undefined, ...more };
+  });
+  const fixture: BalancerInputs = {
+    own: () => ({ id: 1, flags: noFlags, cpus: 1, speed: 10_000, background: count, memory, memoryPressure: 0, rates: initialRates, ...own }),
+    views: () => [2, 3].map((id) => ({ id, age: 0, flags: noFlags, speed: 10_000, cpus: 1, load: 0, memory })),
+    ...{ jobs: () => loops.slice(0, guests).map((loop) => ({ ...loop, id: `2-${loop.id}`, home: 2, since: 0 })), underWay: () => noPendingMigrations },
+  };
+  const moves = createPlainProcessBalancer({ now: () => 0, log() {} }, { candidates: () => loops, adopt: (pid) => new Promise(() => asked.push(pid)) }, fixture, async () => {});
+  for (let round = 0; round < 5; round += 1) moves.round();
+  return asked;
+}
+
+test('of six loops one is adopted for each idle node at a time', () => {
+  expect(new Set(adoptedOf(6)).size).toBe(2);
+});
+
+test('a loop is not adopted to make way for a newly arrived guest', () => {
+  expect(adoptedOf(1, {}, {}, 1)).toEqual([]);
+});
+
+test.each([
+  ['a loop that has the processor to itself', 1, {}, {}],
+  ['loops that are too young for a move to pay', 3, { used: 100 }, {}],
+  ['locked loops', 6, { locked: true }, {}],
+  ['loops of a node with lstay', 6, {}, { flags: { ...noFlags, lstay: true } }],
+  ['loops of a node that is short of memory', 6, {}, { memory: { ...memory, usable: -1 } }],
+])('nothing is adopted of %s', (_, count, more, own) => {
+  expect(adoptedOf(count, more, own)).toEqual([]);
+});

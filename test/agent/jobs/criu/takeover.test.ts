@@ -1,0 +1,67 @@
+// An agent leaves a job alone if it cannot read the record of the previous agent: the job may run.
+import { type ChildProcess, spawn } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import type { EnginePaths } from '../../../../src/agent/jobs/criu/job-resources.ts';
+import { takeOverJobs } from '../../../../src/agent/jobs/criu/takeover.ts';
+
+const id = '1-100-77';
+let top: string;
+let places: EnginePaths;
+let directory: string;
+let holder: ChildProcess;
+let events: unknown[];
+
+/** A plain directory replaces the cgroups: its files contain what the kernel would say. */
+beforeEach(async () => {
+  events = [];
+  top = mkdtempSync(join(tmpdir(), 'farm-adoption-'));
+  places = {
+    jobs: join(top, 'jobs'),
+    cgroups: join(top, 'cgroups'),
+    devices: '/dev',
+    rootOf: () => Promise.resolve('/'),
+    passLocks: async () => {},
+    isOwn: () => false,
+  };
+  directory = join(places.jobs, id);
+  for (const path of [directory, join(places.cgroups, id), join(places.cgroups, 'holders')]) mkdirSync(path, { recursive: true });
+  holder = spawn('sh', ['-c', 'echo; read -r line'], { env: { ...process.env, FARM_JOB: directory } });
+  // The event `spawn` comes amid execve(2), when /proc shows no environment yet.
+  await new Promise((resolve) => holder.stdout?.once('data', resolve));
+  writeFileSync(join(places.cgroups, 'holders/cgroup.procs'), `${holder.pid}\n`);
+});
+afterEach(() => {
+  holder.kill('SIGKILL');
+  rmSync(top, { recursive: true });
+});
+
+const never = (): never => {
+  throw new Error('the job cannot be taken over');
+};
+const adopt = () => takeOverJobs(places, never, (level, event, fields) => void events.push([level, event, fields?.['job']]));
+
+describe('a job whose record', () => {
+  test.each([
+    ['cannot be read', () => mkdirSync(join(directory, 'job.json'))], // EISDIR represents any read error, such as EIO or EMFILE
+    ['is cut off', () => writeFileSync(join(directory, 'job.json'), '{"stage":"runn')],
+    ['has another shape', () => writeFileSync(join(directory, 'job.json'), '{"stage":"running","pid":"1"}')],
+  ])('%s is left alone, and can be tried again', async (_what, damage) => {
+    damage();
+    const [found] = await adopt();
+    expect(found).toMatchObject({ kind: 'unreadable', id });
+    expect([existsSync(directory), existsSync(join(places.cgroups, id)), holder.exitCode ?? holder.signalCode]).toEqual([true, true, null]);
+    expect(events).toEqual([['error', 'job.unreadable', id]]);
+    const again = found?.kind === 'unreadable' ? found.again : never;
+    expect(await again()).toMatchObject({ kind: 'unreadable' });
+  });
+
+  test('is missing is removed, because it had not fully arrived', async () => {
+    expect(await adopt()).toEqual([]);
+    expect(readdirSync(places.jobs)).toEqual([]);
+    await expect.poll(() => holder.signalCode).toBe('SIGKILL');
+    expect(events).toEqual([['warn', 'job.lost', id]]);
+  });
+});

@@ -1,0 +1,58 @@
+// Tests CLI requests to servers that respond, hang, were killed or belong to another user.
+import { chmodSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer, type Server } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { callServer, isServed } from '../../../src/farm/edit/control-client.ts';
+import { readKey } from '../../../src/farm/edit/key-file.ts';
+import { isRoot } from '../../tree/disk/fixture.ts';
+
+let farm: string;
+const socket = (): string => join(farm, 'state/control.sock');
+beforeEach(() => {
+  farm = mkdtempSync(join(tmpdir(), 'farm-control-'));
+  mkdirSync(join(farm, 'state'));
+});
+afterEach(() => rmSync(farm, { recursive: true }));
+
+/** Accepts and says nothing, as a process does that Ctrl-Z has stopped. */
+async function stopped(): Promise<Server> {
+  const server = createServer((connection) => connection.on('error', () => {}));
+  await new Promise<void>((resolve) => server.listen(socket(), resolve));
+  return server;
+}
+
+it('a command reports a server that does not answer', async () => {
+  const server = await stopped();
+  expect(await isServed(farm)).toBe(true);
+  await expect(callServer(farm, '/status', 20)).rejects.toMatchObject({ code: 'serve.silent' });
+  server.close();
+});
+
+it('a command treats a stale socket as no server', async () => {
+  const server = await stopped();
+  renameSync(socket(), `${socket()}.left`);
+  await new Promise((resolve) => server.close(resolve));
+  renameSync(`${socket()}.left`, socket());
+  expect(await isServed(farm)).toBe(false);
+  expect(await callServer(farm, '/status', 1000)).toBeUndefined();
+  expect(await isServed(join(farm, 'nowhere'))).toBe(false);
+});
+
+it('a command says that the server and its key belong to another user, not that they are missing', async () => {
+  const server = await stopped();
+  writeFileSync(join(farm, 'state/key'), 'ab'.repeat(32));
+  chmodSync(farm, 0o755);
+  chmodSync(join(farm, 'state'), 0);
+  if (isRoot) process.seteuid?.(65_534);
+  try {
+    await expect(callServer(farm, '/ctl', 1000, '{}')).rejects.toMatchObject({ code: 'serve.denied', hint: expect.stringContaining('as root') });
+    await expect(isServed(farm)).rejects.toMatchObject({ code: 'serve.denied' });
+    expect(() => readKey(farm)).toThrow(expect.objectContaining({ code: 'key.missing', hint: expect.stringContaining('as root') }));
+  } finally {
+    if (isRoot) process.seteuid?.(0);
+    chmodSync(join(farm, 'state'), 0o700);
+    server.close();
+  }
+});

@@ -1,0 +1,32 @@
+// What `root: nfs` cannot keep of an imported root, and what to do about it.
+import { expect, it } from 'vitest';
+import { findNfsLimitations, withoutLabelled } from '../../../src/image/making/nfs-limitations.ts';
+
+const [label, capability] = [['security.selinux', Buffer.from('l')] as const, ['security.capability', Buffer.from('c')] as const];
+const attributes = new Map([
+  ['usr/bin/ping', new Map([label, capability])],
+  ['etc/hosts', new Map([label])],
+  ['usr/bin/arping', new Map([capability])],
+]);
+
+it('programs with capabilities are reported with a hint', () => {
+  expect(findNfsLimitations('rocky', attributes, undefined)).toEqual([
+    {
+      says: 'with `root: nfs` these lose their capabilities, and may work for root only: /usr/bin/arping /usr/bin/ping',
+      remedy: '`root: ram` keeps them; or let a program run as root: farm image exec rocky -- chmod u+s /usr/bin/arping',
+    },
+  ]);
+  expect(findNfsLimitations('rocky', new Map([['etc/hosts', new Map([label])]]), undefined)).toEqual([]);
+});
+
+it.each([
+  ['# comment\nSELINUX=enforcing\nSELINUXTYPE=targeted\n', 1],
+  ['#SELINUX=enforcing\nSELINUX=disabled\n', 0],
+  ['SELINUX=permissive\n', 0],
+])('SELinux of %j is reported: %i', (config, count) => {
+  expect(findNfsLimitations('rocky', new Map(), config)).toHaveLength(count);
+});
+
+it('files that have a label alone are not counted as damaged', () => {
+  expect(withoutLabelled(['acl', 'etc/hosts', 'usr/bin/ping'], attributes)).toEqual(['acl', 'usr/bin/ping']);
+});

@@ -1,0 +1,74 @@
+// Answers NFS and MOUNT calls from a tree in memory, without sockets, through all layers of the server.
+import type { Ipv4 } from '../../src/base/addresses.ts';
+import { BufferPool } from '../../src/base/buffer-pool.ts';
+import type { CompletedCalls } from '../../src/nfs/completed-calls.ts';
+import type { NfsEvent, NfsExports } from '../../src/nfs/exports.ts';
+import { FileHandles } from '../../src/nfs/handles.ts';
+import { mountVersions } from '../../src/nfs/mount.ts';
+import { nfs2 } from '../../src/nfs/v2/program.ts';
+import { nfs3 } from '../../src/nfs/v3/program.ts';
+import { writeVerifier } from '../../src/nfs/verifier.ts';
+import type { DispatchContext, Transport } from '../../src/rpc/program.ts';
+import { ReplyCache } from '../../src/rpc/reply-cache.ts';
+import type { Tree } from '../../src/tree/tree.ts';
+import { loopback, singleExport, testKey } from './nfs-farm.ts';
+import { Nfs2Client } from './nfs2-client.ts';
+import { mountProgram, Nfs3Client, nfsProgram } from './nfs3-client.ts';
+import { directExchange, type Exchange } from './rpc-client.ts';
+
+export interface NfsEnvironment {
+  readonly client: Nfs3Client;
+  readonly client2: Nfs2Client;
+  readonly exchange: Exchange;
+  readonly exchangeAs: (client: Ipv4, transport?: Transport) => Exchange;
+  readonly answering: DispatchContext;
+  readonly handles: FileHandles;
+  readonly root: Buffer;
+  readonly events: NfsEvent[];
+  /** Exceptions that should not have been thrown. */
+  readonly faults: unknown[];
+}
+
+export const environmentOwner = 7;
+
+export function nfsEnvironment(tree: Tree, exports: NfsExports = singleExport(tree, loopback, environmentOwner), doneCalls?: CompletedCalls): NfsEnvironment {
+  const handles = new FileHandles(testKey);
+  const events: NfsEvent[] = [];
+  const faults: unknown[] = [];
+  const fault = (error: unknown) => void faults.push(error);
+  let starts = 0;
+  const verifier = writeVerifier(() => {
+    starts += 1;
+    return Buffer.from(`verify-${starts}`);
+  });
+  const state = { exports, handles, verifier, doneCalls, buffers: new BufferPool(), fault };
+  const answering: DispatchContext = {
+    programs: new Map([
+      [
+        nfsProgram,
+        {
+          number: nfsProgram,
+          versions: new Map([
+            [2, nfs2(state)],
+            [3, nfs3(state)],
+          ]),
+        },
+      ],
+      [mountProgram, { number: mountProgram, versions: mountVersions({ exports, handles, observe: (event) => events.push(event), fault }) }],
+    ]),
+    replies: new ReplyCache({ now: () => 0 }),
+    fault: (_name, error) => fault(error),
+  };
+  const exchange = directExchange(answering, loopback);
+  return {
+    client: new Nfs3Client(exchange),
+    client2: new Nfs2Client(exchange),
+    exchange,
+    exchangeAs: (client, transport) => directExchange(answering, client, transport),
+    answering,
+    handles,
+    root: handles.encode({ owner: environmentOwner, generation: tree.generation, object: tree.root }),
+    events,
+    faults,
+  };
+}

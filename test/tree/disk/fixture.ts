@@ -1,0 +1,75 @@
+// A disk tree in a temporary directory, and a second directory where node:fs does the same.
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { DiskTree } from '../../../src/tree/disk/disk-tree.ts';
+import { openDiskTree } from '../../../src/tree/disk/open-disk-tree.ts';
+import { type ObjectId, type Tree, TreeError } from '../../../src/tree/tree.ts';
+
+/** True if the test runs as root, which tests that change owners need. */
+export const isRoot = process.geteuid?.() === 0;
+
+export interface Environment {
+  readonly directory: string;
+  readonly twin: string;
+  readonly outside: string;
+  tree: DiskTree;
+  readonly events: string[];
+  /** Opens the tree again. If `inOrder` is false, the old one is not closed, as after a crash. */
+  readonly restart: (inOrder?: boolean) => Promise<void>;
+  readonly end: () => Promise<void>;
+}
+
+export function openDiskFixture(above = tmpdir()): Environment {
+  const base = mkdtempSync(join(above, 'farm-disk-'));
+  for (const name of ['tree', 'twin', 'outside']) mkdirSync(join(base, name));
+  const events: string[] = [];
+  const options = {
+    directory: join(base, 'tree'),
+    state: join(base, 'state'),
+    clock: { now: () => Date.now() },
+    log: (_level: string, event: string) => void events.push(event),
+    unprivileged: !isRoot,
+  };
+  const abandoned: DiskTree[] = [];
+  const environment: Environment = {
+    directory: options.directory,
+    twin: join(base, 'twin'),
+    outside: join(base, 'outside'),
+    tree: openDiskTree(options),
+    events,
+    restart: async (inOrder = true) => {
+      if (inOrder) await environment.tree.close();
+      else abandoned.push(environment.tree);
+      environment.tree = openDiskTree(options);
+    },
+    end: async () => {
+      await environment.tree.close();
+      rmSync(options.state, { recursive: true });
+      for (const tree of abandoned) await tree.close();
+      rmSync(base, { recursive: true });
+    },
+  };
+  return environment;
+}
+
+/** Returns the object at a path from the root. */
+export function at(tree: Tree, path: string): ObjectId {
+  return path.split('/').reduce((id, name) => (name === '' ? id : tree.lookup(id, name)), tree.root);
+}
+
+export function text(tree: Tree, id: ObjectId): string {
+  const bytes = Buffer.alloc(tree.attributes(id).size);
+  return bytes.toString('latin1', 0, tree.read(id, 0, bytes));
+}
+
+/** Returns the code of the `TreeError` that a call throws; undefined if it throws none. Other exceptions are thrown on. */
+export function treeErrorCode(act: () => unknown): string | undefined {
+  try {
+    act();
+    return undefined;
+  } catch (error) {
+    if (error instanceof TreeError) return error.code;
+    throw error;
+  }
+}
